@@ -243,6 +243,9 @@ type Response struct {
 	// Advice has warnings that do not change the status: a response without Data and Warnings stays a 204, on which Vault's clients
 	// rely, and has them in a header. In any other response they follow the Warnings.
 	Advice []string
+	// Missed says that a removal has found nothing to remove. The response is a 204 with this text in a header, since Vault's clients expect
+	// success. The command line fails with it.
+	Missed string
 	// Duration is shown as lease_duration although there is no lease: it is the interval at which to read again.
 	Duration time.Duration
 	// Gone makes the response a 404 although it has data: it describes something that was deleted or never existed.

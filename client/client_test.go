@@ -73,7 +73,7 @@ func TestRequests(t *testing.T) {
 			_, err := c.Issue(ctx, "lease/x", client.IssueRequest{TTL: "10m", Renewable: &no, Labels: map[string]string{"a": "b"}})
 			return err
 		},
-		`PUT /v1/sys/leases/revoke/a%20%2525/b {"sync":false}`: func(c *client.Client) error {
+		`PUT /v1/sys/leases/revoke/a%20%2525/b`: func(c *client.Client) error {
 			return c.RevokeLease(ctx, "a %25/b", client.Queued)
 		},
 		`PUT /v1/sys/leases/revoke-force/p`: func(c *client.Client) error { return c.RevokeForce(ctx, "p") },

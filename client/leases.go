@@ -72,14 +72,23 @@ const (
 	Waiting Revocation = true
 )
 
-// body returns the body of a revocation that waits or not, as r says.
-func (r Revocation) body() LeaseRequest {
-	sync := bool(r)
-	return LeaseRequest{Sync: &sync}
+// ErrNotAwaited is the error of a revocation with Waiting that the server has only queued, because the token's policies do not allow the
+// parameter sync. The leases have ended, but their secrets may still work.
+var ErrNotAwaited = errors.New("the revocation is only queued: the token's policies do not allow the parameter sync")
+
+// request returns a revocation at a path that waits or not, as r says. sync is sent in the query, where the server drops it if a policy
+// does not allow it. In the body it would make such a policy refuse the revocation, and the secrets would stay alive.
+func (r Revocation) request(path string) request {
+	req := request{method: http.MethodPut, path: path}
+	if r == Waiting {
+		req.query = url.Values{"sync": {"true"}}
+	}
+	return req
 }
 
-// RevokeLease revokes a lease. A lease that does not exist is no error, unless the token may revoke only its own leases, as under the
-// default policy: it cannot tell such a lease from somebody else's, and gets an *Error of code Denied.
+// RevokeLease revokes a lease of the Client's namespace or of one below it. A lease that does not exist is no error, unless the token may
+// revoke only its own leases, as under the default policy: it cannot tell such a lease from somebody else's, and gets an *Error of code
+// Denied. A text that cannot be a lease ID gives one of code Invalid.
 func (c *Client) RevokeLease(ctx context.Context, id string, how Revocation) error {
 	_, err := c.revokeOne(ctx, id, how)
 	return err
@@ -96,9 +105,12 @@ func (c *Client) revokeOne(ctx context.Context, id string, how Revocation) (Revo
 	return revoked, err
 }
 
-// revokeOwn revokes a lease that the client's token has taken, and waits until its credential is destroyed.
+// revokeOwn revokes a lease that the client's token has taken, and waits until its credential is destroyed, if the token may.
 func (c *Client) revokeOwn(ctx context.Context, id string) (Revoked, error) {
 	revoked, _, err := c.revokeInEitherForm(ctx, id, Waiting)
+	if errors.Is(err, ErrNotAwaited) {
+		return revoked, nil
+	}
 	return revoked, err
 }
 
@@ -106,15 +118,15 @@ func (c *Client) revokeOwn(ctx context.Context, id string) (Revoked, error) {
 // sends the ID in the body: that is the form of Vault's clients, and the one that the default policy allows. refusal is then the error of
 // the first request, and otherwise nil.
 func (c *Client) revokeInEitherForm(ctx context.Context, id string, how Revocation) (revoked Revoked, refusal *Error, err error) {
-	revoked, err = c.revoke(ctx, request{method: http.MethodPut, path: "sys/leases/revoke/" + id, body: how.body()})
+	revoked, err = c.revoke(ctx, how.request("sys/leases/revoke/"+id))
 	refusal, _ = errors.AsType[*Error](err)
 	if refusal == nil || refusal.Code != Denied || refusal.says(deniedByRule) {
 		return revoked, nil, err
 	}
 
-	body := how.body()
-	body.LeaseID = id
-	revoked, err = c.revoke(ctx, request{method: http.MethodPut, path: "sys/leases/revoke", body: body})
+	inBody := how.request("sys/leases/revoke")
+	inBody.body = LeaseRequest{LeaseID: id}
+	revoked, err = c.revoke(ctx, inBody)
 
 	// If both forms are denied, the first refusal is the error, unless the second names a rule.
 	if second, ok := errors.AsType[*Error](err); ok && second.Code == Denied && !second.says(refusedByRule) {
@@ -137,13 +149,8 @@ func (e *Error) says(part string) bool {
 // RevokePrefix revokes every lease below a prefix, or the one lease with exactly that ID. It returns the ID of the revocation job, or "" if
 // the server names none.
 func (c *Client) RevokePrefix(ctx context.Context, prefix string, how Revocation) (job string, err error) {
-	resp, err := c.do(ctx, request{
-		method: http.MethodPut, path: "sys/leases/revoke-prefix/" + prefix, body: how.body(),
-	})
-	if err != nil {
-		return "", err
-	}
-	return resp.header.Get(JobHeader), nil
+	revoked, err := c.Revoke(ctx, prefix, RevokeOptions{Prefix: true, How: how})
+	return revoked.Job, err
 }
 
 // RevokeForce removes every lease below a prefix, even if its secret could not be destroyed. Such secrets are left
@@ -177,7 +184,7 @@ func (c *Client) Revoke(ctx context.Context, target string, o RevokeOptions) (Re
 	case o.Prefix && o.Force:
 		return c.revoke(ctx, request{method: http.MethodPut, path: "sys/leases/revoke-force/" + target})
 	case o.Prefix:
-		return c.revoke(ctx, request{method: http.MethodPut, path: "sys/leases/revoke-prefix/" + target, body: o.How.body()})
+		return c.revoke(ctx, o.How.request("sys/leases/revoke-prefix/"+target))
 	}
 	return c.revokeOne(ctx, target, o.How)
 }
@@ -194,7 +201,12 @@ func (c *Client) revoke(ctx context.Context, r request) (Revoked, error) {
 	if err != nil {
 		leases = -1
 	}
-	return Revoked{Job: resp.header.Get(JobHeader), Leases: leases, Warning: resp.header.Get(WarningHeader)}, nil
+	revoked := Revoked{Job: resp.header.Get(JobHeader), Leases: leases, Warning: resp.header.Get(WarningHeader)}
+
+	if r.query.Has("sync") && resp.status == http.StatusAccepted && leases != 0 {
+		return revoked, ErrNotAwaited
+	}
+	return revoked, nil
 }
 
 // TidyLeases starts a job that revokes the leases whose token is gone; the response's Job is its ID. While such a job

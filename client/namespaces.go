@@ -27,7 +27,7 @@ func (c *Client) forLease(issuedAt, id string) *Client {
 }
 
 // forSecret returns a Client with which the lease or the token in a secret is renewed and revoked: one for the namespace that has issued
-// it. A lease is unknown in any other, and the default policy lets a token renew itself only there.
+// it. The default policy lets a token renew itself only there, and leases of different namespaces must not wait in one batch.
 func (c *Client) forSecret(secret *Secret) *Client {
 	if secret.issuer != nil {
 		c = c.WithNamespace(*secret.issuer)

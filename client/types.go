@@ -244,6 +244,9 @@ const (
 	// OtherNamespaceHeader has the full path of a namespace, or "root", if the request has found nothing because the prefix, mount,
 	// lease or token that it names belongs there. WarningHeader says what to send instead.
 	OtherNamespaceHeader = "X-Leasehold-Other-Namespace"
+	// MissedHeader says, for people, that a request has ended nothing because what it names is wrong, such as a prefix of no mount. Its
+	// status is that of a success, for the sake of Vault's clients.
+	MissedHeader = "X-Leasehold-Missed"
 	// NotCoveredHeader says, for people, what a result does not cover, such as the namespaces below. It may be repeated.
 	NotCoveredHeader = "X-Leasehold-Not-Covered"
 )

@@ -26,7 +26,7 @@ type LeaseEvent struct {
 	Type string    `json:"type"`
 	Time time.Time `json:"time"` // when it happened, by the cluster's clock
 
-	Namespace string `json:"namespace,omitempty"` // as in FoundLease; only from HistoryAt, or with WithChildNamespaces
+	Namespace string `json:"namespace,omitempty"` // as in FoundLease; from HistoryAt, LeaseHistory, or with WithChildNamespaces
 
 	LeaseID string `json:"lease_id,omitempty"`
 	Mount   string `json:"mount,omitempty"`

@@ -58,6 +58,7 @@
 //	loginqueue, waiting, targetcalls        limits for logins, for calls that wait for locks, and for those that wait for targets
 //	consistency, leaderless                 which node serves a request, and from which state
 //	authenticate                            the token
+//	subject                                 the lease or token that a call is about, and the namespace to which it leads
 //	authorize, aclcache, reading, memory    policies; their cache; how they see parameters; who may act while memory is low
 //	authmethods                             auth methods on the paths for secrets engines
 //	grant, scope, capabilities              what else the policies allow; reads of the namespaces below; the answer to sys/capabilities

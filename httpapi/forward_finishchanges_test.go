@@ -187,7 +187,7 @@ func TestACommittedCallWritesNothingWithoutAuthorization(t *testing.T) {
 	}
 }
 
-// The token of a namespace revokes a lease of the root namespace, which does nothing. It is gone when the call is continued.
+// The token of a namespace revokes one of its leases, and names no namespace. It is gone when the call is continued.
 func TestACommittedCallOfAnEndedTokenStaysInItsNamespace(t *testing.T) {
 	for _, lose := range []bool{false, true} {
 		t.Run(fmt.Sprint(lose), func(t *testing.T) {
@@ -196,8 +196,8 @@ func TestACommittedCallOfAnEndedTokenStaysInItsNamespace(t *testing.T) {
 				f.must("POST", "blue/sys/policies/acl/all", `{"policy":"path \"*\" { capabilities = [\"update\"] }"}`)
 				token := f.tokenIn(f.must("POST", "blue/auth/token/create", `{"ttl":"1h","policies":["all"]}`))
 
-				id := f.must("GET", "db/creds/r", "").str("lease_id")
-				f.must("POST", "sys/leases/revoke/"+id, "") // its credential is not destroyed yet
+				f.must("POST", "blue/sys/mounts/db", `{"type":"fake"}`)
+				id := f.must("GET", "blue/db/creds/r", "").str("lease_id")
 				f.afterwards = func() {
 					if _, err := f.Tokens.Revoke(t.Context(), replica.Progress{}, f.Token(token).Hash, false); err != nil {
 						t.Error(err)
@@ -206,8 +206,8 @@ func TestACommittedCallOfAnEndedTokenStaysInItsNamespace(t *testing.T) {
 
 				f.loseResponse.Store(lose)
 				got := f.ask("POST", "sys/leases/revoke", token, `{"lease_id":"`+id+`"}`)
-				if n := got.header.Get(client.RevokedHeader); n != "0" {
-					t.Errorf("a token of blue/ is told that it has revoked %q leases of the root namespace: %d %s", n, got.status, got.text)
+				if n := got.header.Get(client.RevokedHeader); n != "1" {
+					t.Errorf("a token of blue/ is told that it has revoked %q leases, want 1: %d %s", n, got.status, got.text)
 				}
 			})
 		})

@@ -428,7 +428,7 @@ func TestADeposedLeaderRefusesNothing(t *testing.T) {
 		want(t, "an unknown lease", p.root("PUT", "sys/leases/renew", `{"lease_id":"none"}`), 504)
 		want(t, "an unknown token", p.call("PUT", "sys/leases/renew", "new", `{"lease_id":"none"}`), 503)
 		want(t, "a mount that is not there", p.root("DELETE", "sys/mounts/none", ""), 503)
-		want(t, "a token that is not there", p.root("PUT", "auth/token/revoke", `{"token":"lhs.none"}`), 503)
+		want(t, "a token that is not there", p.root("PUT", "auth/token/revoke", `{"token":"none"}`), 503)
 		p.node.change(func(n *node) { n.alone = false; n.onReading = func() { n.change(func(n *node) { n.term++ }) } })
 		want(t, "deposed and elected again meanwhile", p.root("PUT", "sys/leases/jobs/1", `{"rate":1}`), 504)
 	})

@@ -228,7 +228,7 @@ func TestGoldenRevoke(t *testing.T) {
 		s.Settle()
 		stop := s.Lead()
 		s.say("6.78: an unknown lease", "PUT", "sys/leases/revoke/"+a, "")
-		s.say("6.2: an unknown lease, sync", "PUT", "sys/leases/revoke/secret/foo/1234", `{"sync":true}`)
+		s.say("6.2: an unknown lease, sync", "PUT", "sys/leases/revoke/secret/foo"+goneEnd, `{"sync":true}`)
 		s.say("sync", "PUT", "sys/leases/revoke/"+take("b"), `{"sync":true}`)
 		s.say("by its old name", "PUT", "sys/revoke/"+take("c"), `{"sync":"true"}`)
 		s.say("no ID", "PUT", "sys/leases/revoke", `{"sync":true}`)
@@ -327,19 +327,19 @@ func TestGoldenTokens(t *testing.T) {
 
 		s.sayAs(token, "look at itself", "GET", "auth/token/lookup-self", "")
 		s.say("look up", "POST", "auth/token/lookup", `{"token":"`+token+`"}`)
-		s.say("look up an unknown one", "POST", "auth/token/lookup", `{"token":"lhs.none"}`)
+		s.say("look up an unknown one", "POST", "auth/token/lookup", `{"token":"none"}`)
 		s.say("look up by accessor", "POST", "auth/token/lookup-accessor", `{"accessor":"`+accessor+`"}`)
 		s.say("look up by an unknown accessor", "POST", "auth/token/lookup-accessor", `{"accessor":"none"}`)
 
 		s.sayAs(token, "renew itself", "PUT", "auth/token/renew-self", `{"increment":0}`)
 		s.say("renew", "PUT", "auth/token/renew", `{"token":"`+token+`","increment":"30m"}`)
 		s.say("renew by accessor", "PUT", "auth/token/renew-accessor", `{"accessor":"`+accessor+`","increment":60}`)
-		s.say("renew an unknown one", "PUT", "auth/token/renew", `{"token":"lhs.none"}`)
+		s.say("renew an unknown one", "PUT", "auth/token/renew", `{"token":"none"}`)
 		s.say("renew without one", "PUT", "auth/token/renew", "")
 		s.say("renew root, which has no end", "PUT", "auth/token/renew-self", "")
 
-		s.say("revoke an unknown one", "PUT", "auth/token/revoke", `{"token":"lhs.none"}`)
-		s.say("revoke by an unknown accessor", "PUT", "auth/token/revoke-accessor", `{"accessor":"none"}`)
+		s.say("revoke an unknown one", "PUT", "auth/token/revoke", `{"token":"none"}`)
+		s.say("revoke by an unknown accessor", "PUT", "auth/token/revoke-accessor", `{"accessor":"0YC32hlVYSVDUMa6WYISNrZ2"}`)
 		s.say("revoke", "PUT", "auth/token/revoke", `{"token":"`+token+`"}`)
 		s.sayAs(token, "it is dead at once", "GET", "auth/token/lookup-self", "")
 

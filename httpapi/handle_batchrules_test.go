@@ -207,7 +207,7 @@ func TestItemsFollowTheStateAsItChanges(t *testing.T) {
 		token := r.policyToken("p", adminPolicy)
 		r.lagsBehind(func() { want(t, "revoke", r.root("POST", "auth/token/revoke", `{"token":"`+token+`"}`), 204) })
 		lookup := `{"operation":"lookup","lease_id":"` + r.issue("locks/a", "root", "") + `"}`
-		body := batchOf(1, `{"operation":"revoke","lease_id":"locks/none/x"}`, lookup, lookup)
+		body := batchOf(1, `{"operation":"revoke","lease_id":"locks/none`+goneEnd+`"}`, lookup, lookup)
 		if got := itemStatuses(t, r.call("POST", "sys/leases/batch", token, body)); got != "map[202:1 403:2]" {
 			t.Errorf("got %s, want the first item served and the others refused", got)
 		}

@@ -44,9 +44,10 @@ func TestPreview(t *testing.T) {
 			}
 		}
 
-		got = r.root("PUT", "sys/leases/revoke", `{"lease_id":"locks","preview":true}`)
+		want(t, "a prefix in place of a lease's ID", r.root("PUT", "sys/leases/revoke", `{"lease_id":"locks","preview":true}`), 400)
+		got = r.root("PUT", "sys/leases/revoke", `{"lease_id":"locks`+goneEnd+`","preview":true}`)
 		if fmt.Sprint(got.data()["leases"]) != "0" {
-			t.Errorf("a prefix in place of a lease's ID: got %s, want no leases", got.text)
+			t.Errorf("a lease that is gone: got %s, want no leases", got.text)
 		}
 		if strings.Contains(got.text, ids["bot"]) {
 			t.Errorf("a prefix in place of a lease's ID: got %s, want it without %s", got.text, ids["bot"])

@@ -26,7 +26,7 @@ func TestRevocationsTellHowMany(t *testing.T) {
 		}{
 			{"revoke/" + one, 202, "1"},
 			{"revoke/" + one, 202, "0"},
-			{"revoke/unknown", 202, "0"},
+			{"revoke/unknown" + goneEnd, 202, "0"},
 			{"revoke-prefix/lock", 202, "0"},
 			{"revoke-prefix/locks/b", 202, "2"},
 		} {
@@ -49,7 +49,7 @@ func TestSearchesAndTokensTellOfNone(t *testing.T) {
 			{"sys/leases/revoke-search", `{"label":"team:core"}`, ""},
 			{"sys/leases/revoke-search", `{"prefix":"locks"}`, ""},
 			{"auth/token/revoke", `{"token":"hvs.unknown"}`, "0"},
-			{"auth/token/revoke-accessor", `{"accessor":"unknown"}`, "0"},
+			{"auth/token/revoke-accessor", `{"accessor":"0YC32hlVYSVDUMa6WYISNrZ2"}`, "0"},
 		} {
 			if got := r.root("PUT", q.path, q.body); got.status >= 300 {
 				t.Errorf("%s %s: got %d %s, want success", q.path, q.body, got.status, got.text)

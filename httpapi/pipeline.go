@@ -156,6 +156,7 @@ func newPipeline(cfg *Config, m *metrics) *pipeline {
 		(*call).readTarget,
 		locate.resolve,
 		p.findOwner,
+		p.foreseeItem,
 		p.limits.admit,
 	}
 	p.arrival = steps{
@@ -163,7 +164,8 @@ func newPipeline(cfg *Config, m *metrics) *pipeline {
 		p.bodies.receive,
 		p.bodies.admit,
 		(*call).readParams,
-		p.limits.admitLogin,
+		p.foreseeRequest,
+		p.limits.admitWithBody,
 		p.countItems,
 		p.waiting.admit,
 		p.targetCalls.admit,
@@ -173,6 +175,7 @@ func newPipeline(cfg *Config, m *metrics) *pipeline {
 	p.decision = steps{
 		p.consistency.ensure,
 		p.authenticate.authenticate,
+		p.followSubject,
 		p.authorize.authorize,
 		// The call's mount or its token may have been unknown on arrival, so these limits are checked again.
 		p.waiting.admit,
@@ -348,6 +351,7 @@ func (p *pipeline) discardAttempt(c *call) {
 	// These headers describe the result of the interrupted attempt, which the next one may not have.
 	for _, name := range [...]string{
 		client.RevokedHeader, client.JobHeader, client.WarningHeader, client.OtherNamespaceHeader, client.NotCoveredHeader,
+		client.MissedHeader,
 	} {
 		delete(c.w.Header(), name)
 	}
@@ -392,7 +396,7 @@ func (p *pipeline) conclude(c *call, resp response, err error) (response, error)
 
 	// If the leader has served the call, its response has been relayed with these warnings.
 	if !errors.Is(err, errResponseWritten) {
-		p.explainCoverage(c, &resp, err)
+		err = p.explainCoverage(c, &resp, err)
 		if err == nil || !c.refusesExtras() {
 			c.warnOfIgnoredQuery()
 		}

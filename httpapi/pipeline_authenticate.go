@@ -105,6 +105,7 @@ func (a *authenticator) authenticate(c *call) error {
 	}
 
 	// This node may not have known the token or the namespace when the call arrived.
+	c.slots.token = c.caller.token
 	c.chargeTo(c.caller.tokenNS)
 	return a.chargeToken(c)
 }

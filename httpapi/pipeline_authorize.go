@@ -33,11 +33,8 @@ func (a *authorizer) authorize(c *call) error {
 		return nil
 	}
 
-	if c.actsOnOneLease() {
-		c.readLeaseID()
-		if c.leaseIDErr != nil {
-			return c.leaseIDErr
-		}
+	if c.leaseIDErr != nil {
+		return c.leaseIDErr
 	}
 
 	// If an earlier attempt has done the work, the error must not say that the request can simply be repeated.
@@ -69,7 +66,17 @@ func (a *authorizer) authorize(c *call) error {
 		// This item belongs to such a batch and is not committed, so it gets the batch's refusal.
 		return c.continuation.itemRefusal
 	}
-	return a.checkAccess(c)
+	return c.hideDestination(a.checkAccess(c))
+}
+
+// checkAccessIn checks a request as if it had named a namespace below its own.
+func (a *authorizer) checkAccessIn(c *call, ns *fsm.Namespace) (err error) {
+	if c.grant.acl, err = a.acls.get(c.ctx, c.caller.token); err != nil {
+		return err
+	}
+
+	c.within(ns, func() { err = a.checkAccess(c) })
+	return err
 }
 
 // checkAccess checks a request against the ACL of its token.
@@ -159,27 +166,6 @@ func (p *pipeline) presentTime(c *call) lease.Time { return max(c.basis.now, p.c
 // other paths, so a wide rule such as that for sys/* leaves it alone.
 func (r *tableRow) isDeniedBy(d policy.Decision) bool {
 	return d.Refusal == policy.DeniedByRule && (r.Access == route.UnlessDenied || strings.Contains(d.Rule, "sys/internal"))
-}
-
-// readLeaseID determines the lease that the request acts on: the one in the body, otherwise the one in the path. The authorizer and the
-// handler both take the lease from c.leaseID, so all checks apply to the lease that is used.
-func (c *call) readLeaseID() {
-	c.leaseID = c.captured
-
-	v, ok := c.params["lease_id"]
-	if !ok || v == nil {
-		return
-	}
-
-	id, ok := v.(string)
-	if !ok {
-		c.leaseIDErr = lease.Errorf(lease.Invalid, "invalid lease ID")
-		return
-	}
-
-	if id != "" {
-		c.leaseID = id
-	}
 }
 
 // checkPolicies checks a request that needs a rule which allows it.

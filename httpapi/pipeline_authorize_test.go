@@ -433,8 +433,8 @@ func TestNamespaces(t *testing.T) {
 			t.Errorf("got the mounts %v, want none of the root's", got.data())
 		}
 
-		for path, wantStatus := range map[string]int{"lookup": 400, "renew": 400, "revoke": 202} {
-			want(t, path+" of a lease in another namespace", r.root("PUT", "sys/leases/"+path, `{"lease_id":"`+id+`"}`, in), wantStatus)
+		for _, path := range []string{"lookup", "renew", "revoke"} {
+			want(t, path+" of a lease in another namespace", r.root("PUT", "sys/leases/"+path, `{"lease_id":"`+id+`"}`, in), 400)
 		}
 		if l := r.Lease(id); l == nil {
 			t.Error("the lease of the root namespace is gone after a revocation from a child namespace")

@@ -25,7 +25,7 @@ const (
 	batchFactor     = 64
 	forwardedFactor = 4
 	// itemMemory is about how much memory an item of a batch takes once it is admitted, apart from its parameters, in bytes.
-	itemMemory = 1536
+	itemMemory = 1600
 
 	// smallWork is the memory up to which a request needs no budget, in bytes.
 	smallWork = 128 << 10

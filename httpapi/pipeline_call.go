@@ -77,7 +77,7 @@ type callRate struct {
 	limitedItems itemSet
 	// itemsCounted means that the call is a batch that countItems has seen.
 	itemsCounted bool
-	// countsLater means that the call is a login that is counted by its role, once its body is known.
+	// countsLater means that the call is counted once its body is known, which has the role of a login or the subject of a call.
 	countsLater bool
 }
 
@@ -87,8 +87,11 @@ type callSlots struct {
 	// owner is whom the limits charge for the call; findOwner sets it. issues means that the call, or an item of it, creates a lease.
 	owner  fair.Owner
 	issues bool
-	// tokenNS is the namespace of the call's token, if it has shown a valid one: see hasValidToken.
+	// token is the call's token and tokenNS the namespace of that, if the call has shown a valid one: see hasValidToken.
+	token   *lease.Token
 	tokenNS route.Namespace
+	// destination is the namespace into which the call is going to follow its lease or token; nil if it stays, or has arrived.
+	destination *route.Namespace
 
 	// response is the call's share of responseBudget; nil if it has none.
 	response *fair.Share

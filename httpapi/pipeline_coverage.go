@@ -14,7 +14,7 @@ import (
 )
 
 // Most requests act in one namespace, so a result of "nothing found" holds only there. The code here tells the caller what the request has
-// not covered, so that an empty result is not taken for an all-clear. It changes neither the status nor what a request finds or revokes.
+// not covered, so that an empty result is not taken for an all-clear. A change that is known to be meant for another namespace fails.
 
 // callCoverage is what a handler has searched for, whether it has found anything, and what explainCoverage derives from that.
 type callCoverage struct {
@@ -48,8 +48,9 @@ func (c *call) tellCriteria(of lessor.Criteria) { c.handler.coverage.criteria = 
 // tellOutlasting records the notes of Lessor.Outlasting. A revocation must ask for them first, while its leases are still there.
 func (c *call) tellOutlasting(notes []string) { c.handler.coverage.outlasting = notes }
 
-// explainCoverage adds headers and warnings to the result of a handler that say what the request has not covered.
-func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
+// explainCoverage adds headers and warnings to the result of a handler that say what the request has not covered. It returns the
+// error of the call: err, or the refusal of a change that has found nothing because it was meant for another namespace.
+func (p *pipeline) explainCoverage(c *call, resp *response, err error) error {
 	coverage := &c.handler.coverage
 	if coverage.criteria != nil {
 		p.explainLeftovers(c, resp, err)
@@ -77,19 +78,35 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
 	unchanged := err == nil && c.item == nil && c.w.Header()[client.UnchangedHeader] != nil
 	if !coverage.foundNone && !unchanged && !c.endless() {
 		p.explainUnsearched(c)
-		return
+		return err
 	}
 
 	switch other := p.locate.misdirection(c); {
 	case other == nil:
 		p.explainUnsearched(c)
+		p.explainUnknownMount(c)
 	case err != nil:
 		// For an error, hintOf sets the same headers, together with the hint.
-	case c.item != nil:
-		// The headers of an item are not sent, so it gets a warning.
-		resp.Warnings = append(resp.Warnings, other.advice)
+	case c.needsLeader():
+		return lease.Invalidf("nothing was done: %s", other.advice)
 	default:
 		other.setHeaders(c)
+	}
+	return err
+}
+
+// explainUnknownMount tells the caller that the revocation of a prefix has missed, if the prefix belongs to no mount. The call succeeds
+// all the same, because Vault's clients revoke the prefixes of mounts that they have disabled.
+func (p *pipeline) explainUnknownMount(c *call) {
+	of := c.handler.coverage.criteria
+	if of == nil || of.Prefix == "" || !c.needsLeader() || c.subject() != 0 {
+		return
+	}
+
+	var known bool
+	p.state.Read(func(v *fsm.View) { known = relativeName{text: of.Prefix}.meetsMount(v, c.ns.ID) })
+	if !known {
+		c.w.Header().Set(client.MissedHeader, "nothing was revoked: the prefix belongs to no secrets engine or auth method of this namespace")
 	}
 }
 
@@ -100,8 +117,8 @@ func (p *pipeline) explainUnsearched(c *call) {
 		return
 	}
 
-	// The ID of a lease names its namespace, so no other can have it.
-	if home, _ := lease.NamespaceOfID(c.leaseID); c.actsOnOneLease() && home == c.ns.ID {
+	// A lease ID, a token or an accessor leads to its namespace, so there is nowhere else to look.
+	if c.actsOnOneLease() || c.subject() == route.Token || c.subject() == route.Accessor {
 		return
 	}
 

@@ -41,7 +41,7 @@ var requestsThatNameAMount = []struct {
 	{"PUT", "sys/revoke-prefix/$mount/creds", "", 202},
 	{"PUT", "sys/leases/revoke-prefix/$mount?preview=true", "", 200},
 	{"PUT", "sys/leases/revoke-force/$mount", "", 204},
-	{"PUT", "sys/leases/revoke/$mount", "", 202},
+	{"PUT", "sys/leases/revoke/$mount", "", 400},
 	{"PUT", "sys/leases/revoke-search", `{"prefix":"$mount"}`, 202},
 	{"PUT", "sys/leases/revoke-search?mount=$mount", "", 400},
 	{"PUT", "sys/leases/preview", `{"prefix":"$mount"}`, 200},
@@ -60,7 +60,7 @@ var requestsThatNameAMount = []struct {
 	{"DELETE", "sys/mounts/$mount", "", 204},
 }
 
-func TestANameInAnotherNamespaceKeepsItsStatusAndWarns(t *testing.T) {
+func TestANameInAnotherNamespaceFailsAChangeAndWarnsARead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, follower, _ := crowdedRig(t)
 		defer r.Lead()()
@@ -78,7 +78,11 @@ func TestANameInAnotherNamespaceKeepsItsStatusAndWarns(t *testing.T) {
 				for _, node := range []http.Handler{r.server.Handler(), follower} {
 					what := fmt.Sprintf("%s %s %s in %q", q.method, fill(q.path), fill(q.body), c.from)
 					got := ask(t, node, q.method, fill(q.path), lessortest.RootToken, fill(q.body), inNamespace(c.from))
-					want(t, what, got, q.status)
+					status := q.status
+					if changes := q.method == "DELETE" || (q.method == "PUT" && q.path != "sys/leases/preview"); changes && c.meant != "" {
+						status = 400
+					}
+					want(t, what, got, status)
 
 					if meant := got.header.Get(client.OtherNamespaceHeader); meant != c.meant {
 						t.Errorf("%s: got the namespace %q, want %q", what, meant, c.meant)
@@ -135,10 +139,10 @@ func TestOnlyWhatExistsElsewhereMakesAnAuthMethodOrAFullPathMisdirected(t *testi
 	})
 }
 
-func TestTheIDOfALeaseInAnotherNamespaceNamesIt(t *testing.T) {
+func TestTheIDOfALeaseThatIsNotBelowNamesItsNamespace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _, leases := crowdedRig(t)
-		for _, c := range []struct{ from, of, meant string }{{"", "shop/eu", "shop/eu"}, {"shop", "", "root"}, {"shop", "blog", "blog"}} {
+		for _, c := range []struct{ from, of, meant string }{{"shop", "", "root"}, {"shop", "blog", "blog"}} {
 			id := leases[c.of]
 			body := `{"lease_id":"` + id + `"}`
 			for _, q := range [][3]string{
@@ -153,8 +157,8 @@ func TestTheIDOfALeaseInAnotherNamespaceNamesIt(t *testing.T) {
 			}
 
 			got := r.root("PUT", "sys/leases/batch", batchBody(item("revoke", "lease_id", id)), inNamespace(c.from))
-			if !strings.Contains(got.text, "-namespace="+c.meant) {
-				t.Errorf("a batch in %q: got %s, want a warning that names %s", c.from, got.text, c.meant)
+			if !strings.Contains(got.text, `"status":400`) {
+				t.Errorf("a batch in %q: got %s, want its item refused", c.from, got.text)
 			}
 			want(t, "the lease afterwards", r.root("PUT", "sys/leases/lookup", body, inNamespace(c.of)), 200)
 		}
@@ -176,6 +180,9 @@ func TestT29_TheNamespaceOfATokenIsNamedToWhoMayAskThere(t *testing.T) {
 			"sys/leases/revoke-search": accessor, "sys/leases/preview": accessor,
 		} {
 			for _, from := range []string{"", "blog"} {
+				if from == "" && strings.HasPrefix(path, "auth/token/") {
+					continue // the token leads to its namespace
+				}
 				for caller, meant := range map[string]string{everywhere: "shop/eu", elsewhere: ""} {
 					if got := r.call("PUT", path, caller, body, inNamespace(from)); got.header.Get(client.OtherNamespaceHeader) != meant {
 						t.Errorf("%s in %q: got %d %v, want the namespace %q", path, from, got.status, got.header, meant)
@@ -205,7 +212,6 @@ func TestT29_AChildIsNamedOnlyToACallerWhoMaySeeIt(t *testing.T) {
 			for _, ns := range []string{"blog", "shop"} {
 				for _, got := range []reply{
 					r.call("PUT", "sys/leases/revoke-prefix/"+ns+"/db", token, ""),
-					r.call("PUT", "sys/leases/revoke/"+leases[ns], token, ""),
 					r.call("GET", "sys/leases/search?display_name=nobody", token, ""),
 				} {
 					if named := strings.Contains(fmt.Sprint(got.header), ns); named != slices.Contains(c.sees, ns) {
@@ -226,9 +232,9 @@ func TestT29_AChildIsNamedOnlyToACallerWhoMaySeeIt(t *testing.T) {
 		// A tenant learns nothing of its siblings, whatever it may do.
 		want(t, "policy", r.root("PUT", "shop/sys/policies/acl/all", `{"policy":"path \"*\" { capabilities = [\"update\", \"sudo\"] }"}`), 204)
 		tenant := r.root("POST", "shop/auth/token/create", `{"policies":["all"],"ttl":"1h"}`).object("auth")["client_token"].(string)
-		for _, path := range []string{"revoke-prefix/blog/db", "revoke/" + leases["blog"]} {
-			if got := r.call("PUT", "shop/sys/leases/"+path, tenant, ""); got.status != 202 {
-				t.Errorf("%s by a tenant: got %d %s, want 202", path, got.status, got.text)
+		for path, status := range map[string]int{"revoke-prefix/blog/db": 202, "revoke/" + leases["blog"]: 403} {
+			if got := r.call("PUT", "shop/sys/leases/"+path, tenant, ""); got.status != status {
+				t.Errorf("%s by a tenant: got %d %s, want %d", path, got.status, got.text, status)
 			} else if strings.Contains(fmt.Sprint(got.header), "blog") {
 				t.Errorf("%s by a tenant: got %v, want nothing of blog", path, got.header)
 			}
@@ -248,7 +254,6 @@ func TestAnEmptyResultSaysThatNamespacesBelowWereNotSearched(t *testing.T) {
 			{"GET", "sys/leases?type=irrevocable", ""},
 			{"GET", "sys/leases/history", ""},
 			{"PUT", "sys/leases/retry", `{"mount":"db"}`},
-			{"PUT", "auth/token/revoke-accessor", `{"accessor":"unknown"}`},
 		} {
 			for from, below := range map[string]string{"": "such as blog, shop, shop/eu", "shop": "such as shop/eu", "blog": ""} {
 				got := notCovered(r.root(q[0], q[1], q[2], inNamespace(from)))

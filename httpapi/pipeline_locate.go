@@ -76,6 +76,7 @@ func (l *locator) locate(c *call) {
 	c.mount = nil
 	c.pathInMount = ""
 	c.onlyInRoot = false
+	c.ledFrom = nil
 
 	l.state.Read(func(v *fsm.View) { c.findNamespaceAndMount(v) })
 	c.takeToken()

@@ -49,6 +49,7 @@ func (a *authenticator) lookUpOwner(c *call) {
 	switch {
 	case c.item != nil:
 		if whole := c.item.batch.call; whole.hasValidToken() {
+			c.slots.token = whole.slots.token
 			c.chargeTo(whole.slots.tokenNS)
 		}
 		return
@@ -68,6 +69,7 @@ func (a *authenticator) lookUpOwner(c *call) {
 	var found tokenLookup
 	a.state.Read(func(v *fsm.View) { found.find(v, hash, v.Now()) })
 	if found.alive && (len(found.token.BoundCIDRs) == 0 || tokenparams.Permits(found.token.BoundCIDRs, c.origin())) {
+		c.slots.token = found.token
 		c.chargeTo(found.namespace)
 	}
 }
@@ -77,15 +79,22 @@ func (a *authenticator) lookUpOwner(c *call) {
 // A call for a namespace in which its token does not count stays anonymous, like one for a namespace that does not exist. So no limit tells
 // the two apart.
 func (c *call) chargeTo(tokenNS route.Namespace) {
-	ns := c.ns
-	if c.servedIn(tokenNS) {
-		ns = tokenNS
-	}
-
+	ns := c.servingNamespace(tokenNS)
 	if c.nsKnown && strings.HasPrefix(ns.Path, tokenNS.Path) {
 		c.slots.owner = fair.Owner{Account: fair.Account{Kind: fair.Calls, Tenant: lease.Tenant(ns.Path)}, Part: ns.ID}
 		c.slots.tokenNS = tokenNS
 	}
+}
+
+// servingNamespace returns the namespace that is going to serve a call with a valid token of tokenNS.
+func (c *call) servingNamespace(tokenNS route.Namespace) route.Namespace {
+	switch {
+	case c.slots.destination != nil:
+		return *c.slots.destination
+	case c.servedIn(tokenNS):
+		return tokenNS
+	}
+	return c.ns
 }
 
 // owner returns whom the node's limits charge for a call.

@@ -62,7 +62,7 @@ func TestPoliciesAndTheAuditLogSeeSyncInTheQuery(t *testing.T) {
 }`)
 
 		want(t, "without sync", r.call("POST", "sys/leases/revoke/none", token, ""), 403)
-		want(t, "with sync", r.call("POST", "sys/leases/revoke/none?sync=true", token, ""), 204)
+		want(t, "with sync", r.call("POST", "sys/leases/revoke/none"+goneEnd+"?sync=true", token, ""), 204)
 		if _, text := auditLines(t, file); !strings.Contains(string(text), `"sync":`) {
 			t.Errorf("the audit log lacks the parameter:\n%s", text)
 		}
@@ -101,8 +101,8 @@ func TestIgnoredParametersOfAQueryAreNamedInTheHeader(t *testing.T) {
 			{"POST", "sys/leases/renew?increment=1m&x=1", `{"lease_id":"` + kept + `"}`, 200, "increment, x"},
 			{"GET", "sys/mounts?a%0d%0ab=1", "", 200, "a"},
 
-			{"POST", "sys/leases/revoke/none?lease_id=" + kept, "", 400, ""},
-			{"POST", "sys/leases/revoke/none?preview=true&consistency=stale", "", 200, ""},
+			{"POST", "sys/leases/revoke/none" + goneEnd + "?lease_id=" + kept, "", 400, ""},
+			{"POST", "sys/leases/revoke/none" + goneEnd + "?preview=true&consistency=stale", "", 200, ""},
 			{"POST", "sys/leases/preview?prefix=names", "", 200, ""},
 			{"GET", "sys/leases/lookup?list=true&limit=1", "", 200, ""},
 			{"GET", "sys/health?standbyok=true&sealedcode=299&uninitcode=299", "", 200, ""},

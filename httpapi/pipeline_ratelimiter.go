@@ -120,8 +120,8 @@ func withStoredNames(v *fsm.View, q *fsm.Quota) *fsm.Quota {
 	return &folded
 }
 
-// admit counts a request before its body is read, and refuses it if it exceeds a rate limit. A login whose role matters is counted later,
-// by admitLogin.
+// admit counts a request before its body is read, and refuses it if it exceeds a rate limit. If the body decides which rules apply, the
+// request is counted later, by admitWithBody.
 func (l *rateLimiter) admit(c *call) error {
 	// The node that the client reached has counted a forwarded request.
 	if c.item == nil && c.fromPeer {
@@ -141,18 +141,32 @@ func (l *rateLimiter) admit(c *call) error {
 	if x.Empty() {
 		return nil
 	}
-	if c.route != nil && c.route.Class == backend.Login && x.NeedsRole(c.mount.ID) {
+	needsRole := c.route != nil && c.route.Class == backend.Login && x.NeedsRole(c.mount.ID)
+	if needsRole || (x.HasScopedRules() && l.mayFollowSubject(c)) {
 		c.rate.countsLater = true
 		return nil
 	}
 	return l.take(c, x, "")
 }
 
-// admitLogin counts a login by its role, which is in the body or follows from the client's certificate.
-func (l *rateLimiter) admitLogin(c *call) error {
+// mayFollowSubject reports whether the body of a request can lead it into a namespace below the one that it names.
+func (l *rateLimiter) mayFollowSubject(c *call) (may bool) {
+	if c.item == nil && c.subject() != 0 && c.hasValidToken() {
+		l.state.Read(func(v *fsm.View) { may = len(v.FirstNamespacesBelow(c.ns.ID, 1)) > 0 })
+	}
+	return may
+}
+
+// admitWithBody counts a call that admit has left for later. A login is counted by its role, which is in the body or follows from the
+// client's certificate.
+func (l *rateLimiter) admitWithBody(c *call) error {
 	if !c.rate.countsLater {
 		return nil
 	}
+	if c.route.Class != backend.Login {
+		return l.take(c, l.rules(), "")
+	}
+
 	ctx := backend.WithClientChain(c.ctx, c.presented())
 	return l.take(c, l.rules(), l.engines.LoginRole(ctx, c.mountRequest()))
 }
@@ -221,9 +235,9 @@ func (c *call) rateLimited() resource {
 		// The call counts as if the namespace did not exist. Otherwise anybody could use up a team's rate, and learn from the refusal that
 		// the team exists.
 		counted = resource{path: withoutToken(c.fullPath)}
-	case c.hasValidToken() && c.servedIn(c.slots.tokenNS):
-		// The authenticator is going to move the call into the namespace of its token.
-		counted.ns = c.slots.tokenNS
+	case c.hasValidToken():
+		// The call may be moved into the namespace of its token, or into that of its subject.
+		counted.ns = c.servingNamespace(c.slots.tokenNS)
 	}
 	return counted
 }

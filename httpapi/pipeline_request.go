@@ -66,6 +66,8 @@ type resource struct {
 	// namedNS is the path of the namespace that header and path name. ns differs from it if the authenticator has moved the call
 	// into the namespace of its token: see enterNamespace.
 	namedNS string
+	// ledFrom is the namespace from which the call has followed its lease or token into ns; nil if it has not. See followSubject.
+	ledFrom *route.Namespace
 	// locatedAt is the index of the state in which the path was looked up.
 	locatedAt uint64
 

@@ -43,12 +43,12 @@ func (p *pipeline) warnOfTarget(c *call, resp *response) {
 	}
 }
 
-// useVaultStatus changes a revocation's 202 to 204 if the node is configured so, Vault has the route, and the parameter sync is absent.
+// useVaultStatus changes a revocation's 202 to 204 if the node is configured so, Vault has the route, and sync was not sent.
 func (p *pipeline) useVaultStatus(c *call, resp *response) {
 	if !p.vaultStatusCodes || !c.route.Vault204 {
 		return
 	}
-	if resp.Status == http.StatusAccepted && c.params["sync"] == nil {
+	if resp.Status == http.StatusAccepted && c.params["sync"] == nil && !c.syncFromQuery {
 		resp.Status = http.StatusNoContent
 	}
 }

@@ -95,8 +95,8 @@ func (t *targetCalls) limiterFor(c *call) *fair.Limit {
 	return t.forwarded
 }
 
-// admitAuthenticated runs admit again for a call that could not be counted on arrival. Either its token was not known yet, or the
-// authenticator has moved it into the namespace of its token, so that the mount of its lease was looked for in the wrong one.
+// admitAuthenticated runs admit again for a call that could not be counted on arrival. Either its token was not known yet, or it
+// has been moved into a namespace that was not foreseen, so that the mount of its lease was looked for in the wrong one.
 func (t *targetCalls) admitAuthenticated(c *call) error {
 	wasAnonymous := c.slots.waitsForTarget && !c.slots.waitCounted && c.item == nil
 	wasMoved := !c.slots.waitsForTarget && c.ns.Path != c.namedNS
@@ -131,7 +131,6 @@ func (t *targetCalls) waitsFor(c *call) string {
 	case c.mount != nil:
 		return t.atTarget("change ", c.mount)
 	case row.OneLease == "renew":
-		c.readLeaseID()
 		return t.atTarget("renew ", t.mountAt(c, c.leaseID))
 	case !row.Slow:
 		return ""
@@ -145,7 +144,6 @@ func (t *targetCalls) waitsFor(c *call) string {
 	// none, for its route.
 	path := c.mountPath()
 	if row.OneLease != "" {
-		c.readLeaseID()
 		path = c.leaseID
 	}
 	if m := t.mountAt(c, path); m != nil {
@@ -162,8 +160,9 @@ func (t *targetCalls) atTarget(verb string, m *lease.Mount) string {
 	return verb + m.ID
 }
 
-// mountAt returns the mount that serves a path of the call's namespace, nil if there is none.
+// mountAt returns the mount that serves a path in the namespace that serves the call, nil if there is none.
 func (t *targetCalls) mountAt(c *call, path string) (m *lease.Mount) {
-	t.state.Read(func(v *fsm.View) { m = v.MountOf(c.ns.ID, path) })
+	ns := c.servingNamespace(c.slots.tokenNS)
+	t.state.Read(func(v *fsm.View) { m = v.MountOf(ns.ID, path) })
 	return m
 }

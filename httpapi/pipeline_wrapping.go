@@ -63,7 +63,7 @@ func (p *pipeline) wrap(c *call, resp response) (response, error) {
 	body, err := resp.append(nil, c.id)
 	var made *tokens.Created
 	if err == nil {
-		made, err = p.wrapping.Wrap(c.ctx, tokens.WrapRequest{Namespace: c.ns.ID, Path: c.path, TTL: c.wrapTTL,
+		made, err = p.wrapping.Wrap(c.ctx, tokens.WrapRequest{Namespace: c.callersNamespace().ID, Path: c.path, TTL: c.wrapTTL,
 			Payload: bytes.TrimSpace(body), New: resp.IsNew, ClientAddr: c.clientAddr(), Author: author})
 	}
 	if err != nil {
@@ -93,7 +93,7 @@ func (p *pipeline) revokeUndelivered(c *call, resp response) {
 	case resp.Auth != nil:
 		accessor = resp.Auth.Accessor
 	}
-	p.wrapping.RevokeUndelivered(c.ctx, c.ns.ID, accessor, resp.LeaseID)
+	p.wrapping.RevokeUndelivered(c.ctx, c.callersNamespace().ID, accessor, resp.LeaseID)
 }
 
 // wrapResponse returns the response with a new wrapping token. of is the response that it replaces, and path is where that was created.

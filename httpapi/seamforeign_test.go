@@ -184,6 +184,7 @@ func neverIssued(name string) string {
 type visit struct {
 	home, other *seamTenant
 	who, token  string
+	tokenNS     string // the path of the token's namespace
 }
 
 func (w *seamWorld) visits() (all []visit) {
@@ -193,11 +194,11 @@ func (w *seamWorld) visits() (all []visit) {
 		for _, otherPath := range slices.Sorted(maps.Keys(w.tenants)) {
 			if other := w.tenants[otherPath]; other != home {
 				all = append(all,
-					visit{home, other, "its administrator", home.admin},
-					visit{home, other, "its root", home.owner},
-					visit{home, other, "its parent's administrator", parent.admin},
-					visit{home, other, "the cluster's administrator", w.tenants[""].admin},
-					visit{home, other, "the root token", lessortest.RootToken})
+					visit{home, other, "its administrator", home.admin, home.path},
+					visit{home, other, "its root", home.owner, home.path},
+					visit{home, other, "its parent's administrator", parent.admin, parent.path},
+					visit{home, other, "the cluster's administrator", w.tenants[""].admin, ""},
+					visit{home, other, "the root token", lessortest.RootToken, ""})
 			}
 		}
 	}
@@ -214,9 +215,26 @@ func waysTo(r *seamRoute, ns string) []wayIn {
 	return slices.DeleteFunc(ways, func(way wayIn) bool { return !way.leadsTo(r) })
 }
 
+// isSubject reports whether the probe's name is the lease or token that its request is about, which leads to its namespace.
+func (p probe) isSubject() bool {
+	ofOne := regexp.MustCompile(`^auth/token/(lookup|renew|revoke)|^sys/leases/(lookup$|renew|revoke$|revoke/|retry|history/)`)
+	return ofOne.MatchString(p.route.Pattern) && slices.Contains([]string{"the path", "lease_id", "token", "accessor"}, p.place)
+}
+
+// reachesOther reports whether a subject in the other namespace makes a difference by design. It does if that namespace is below. And the
+// revocation of a token is refused, in place of missing it, if the caller could make it there.
+func (v visit) reachesOther(p probe) bool {
+	couldRevoke := strings.HasPrefix(p.route.Pattern, "auth/token/revoke") && strings.HasPrefix(v.other.path, v.tokenNS)
+	return couldRevoke || strings.HasPrefix(v.other.path, v.home.path)
+}
+
 func (w *seamWorld) tryForeign(p probe, way wayIn, v visit) {
 	if p.route.Pattern == "sys/leases/revoke-search" && p.kind == "$accessor" && strings.HasPrefix(v.home.path, v.other.path) {
 		return // a token of a namespace above may have leases here
+	}
+
+	if p.isSubject() && v.reachesOther(p) {
+		return
 	}
 
 	name := v.other.values[p.kind]

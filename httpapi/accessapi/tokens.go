@@ -140,12 +140,16 @@ func findToken(state *fsm.State, c route.Call, ns route.Namespace, find func(*fs
 	return d, d.token != nil
 }
 
-// byBearer is findToken for the token with this secret, in the call's namespace.
+// byBearer is findToken for the token with this secret, in the call's namespace. A text that cannot be a token is an error.
 func (h *tokenHandlers) byBearer(c route.Call, bearer string) (tokenDetails, bool, error) {
-	return h.byBearerIn(c, c.Namespace(), bearer)
+	d, ok, err := h.byBearerIn(c, c.Namespace(), bearer)
+	if err == nil && !ok {
+		err = checkBearer(bearer)
+	}
+	return d, ok, err
 }
 
-// byBearerIn is byBearer for any namespace.
+// byBearerIn is findToken for the token with this secret, in any namespace.
 func (h *tokenHandlers) byBearerIn(c route.Call, ns route.Namespace, bearer string) (tokenDetails, bool, error) {
 	hash, err := h.barrier.HashToken(bearer)
 	if err != nil {
@@ -336,8 +340,12 @@ func (h *tokenHandlers) revokeAccessor(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	// Revoking an unknown accessor succeeds, with a warning.
+	// Revoking an unknown accessor succeeds, with Vault's warning.
 	if !ok {
+		if err := checkAccessor(c.Reader().String("accessor")); err != nil {
+			return route.Response{}, err
+		}
+
 		c.TellNothingProposed(true)
 		route.TellNoneRevoked(c)
 		c.TellCriteria(lessor.Criteria{Accessor: c.Reader().String("accessor")})

@@ -61,6 +61,9 @@ func (h *eventHandlers) readHistory(c route.Call) (route.Response, error) {
 	history := client.LeaseHistory{
 		LeaseEvent: describeRecord(&known.Record, kind), Living: known.Lease != nil, Events: []client.LeaseEvent{},
 	}
+	if ns := c.Namespace(); ns.ID != "" {
+		history.Namespace = lease.NamespaceName(ns.Path)
+	}
 	for i := range known.Events {
 		r := &known.Events[i]
 		history.Events = append(history.Events, describeRecord(r, r.Kind.String()))

@@ -202,12 +202,9 @@ func (h *leaseHandlers) renewed(c route.Call, le *lease.Lease, warnings []string
 
 // revokeLease serves sys/leases/revoke, with the ID in body or path.
 func (h *leaseHandlers) revokeLease(c route.Call) (route.Response, error) {
-	if err := oneLease(c); err != nil {
-		return route.Response{}, err
-	}
 	in := c.Reader()
 	sync := in.Bool("sync", false)
-	if err := in.Err(); err != nil {
+	if err := cmp.Or(in.Err(), h.revocable(c)); err != nil {
 		return route.Response{}, err
 	}
 
@@ -215,10 +212,6 @@ func (h *leaseHandlers) revokeLease(c route.Call) (route.Response, error) {
 
 	// An item of a batch that does not wait for its target joins the commands that are proposed together.
 	if together := c.Together(); together != nil && !sync {
-		// A joined revocation does not report whether the lease existed. But an ID of another namespace cannot exist in this one.
-		home, _ := lease.NamespaceOfID(c.LeaseID())
-		c.TellNoneFound(home != c.Namespace().ID)
-
 		then := func(job uint64, err error) { c.Joined(route.Revoked(c, job, false, err)) }
 		together.Revoke(c.Context(), c.Token().Hash, c.Namespace().ID, c.LeaseID(), then)
 		return route.Response{}, route.ErrJoined
@@ -230,6 +223,48 @@ func (h *leaseHandlers) revokeLease(c route.Call) (route.Response, error) {
 	}
 	route.TellRevoked(c, r, err)
 	return route.Revoked(c, r.Job, sync, err)
+}
+
+// revocable returns an error if the revocation of a single lease would succeed, and yet miss the lease that its caller means.
+func (h *leaseHandlers) revocable(c route.Call) error {
+	if err := oneLease(c); err != nil {
+		return err
+	}
+
+	id, ns := c.LeaseID(), c.Namespace().ID
+	home, _ := lease.NamespaceOfID(id)
+	var exists, elsewhere bool
+	h.state.Read(func(v *fsm.View) {
+		exists = v.Lease(id) != nil
+		elsewhere = home != ns && v.Namespace(home) != nil
+	})
+
+	switch err := lease.CheckID(id); {
+	case err != nil && !exists:
+		return errInvalidID(err.Error())
+	case elsewhere:
+		return errElsewhere
+	case exists:
+		return nil
+	}
+
+	// A path can end like an ID, as with the hash of a commit. The ID is well-formed, so the list cannot fail.
+	if below, _, _ := h.lessor.List(ns, id, "", 1); len(below) > 0 {
+		return errInvalidID("it is a path with leases below it")
+	}
+	return nil
+}
+
+// errElsewhere refuses the revocation of a lease whose ID leads sideways or upwards, whether or not the lease exists.
+var errElsewhere = lease.Invalidf("nothing was revoked: the lease belongs neither to this namespace nor to one below it: " +
+	"name its namespace, or the root namespace")
+
+// errInvalidID refuses the revocation of a text that is no lease ID. Its first message is Vault's.
+func errInvalidID(reason string) error {
+	return &lease.Error{Code: lease.Invalid, Message: "invalid lease ID", Details: []string{
+		"nothing was revoked: " + reason,
+		"sys/leases/revoke-prefix revokes all leases below a path, and sys/leases/search finds a lease by its username",
+	}}
 }
 
 // revokePrefix serves sys/leases/revoke-prefix.

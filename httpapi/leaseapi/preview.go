@@ -24,6 +24,6 @@ func capturedPrefix(c route.Call) (lessor.Criteria, error) {
 }
 
 // oneLeaseID selects the one lease that the request names.
-func oneLeaseID(c route.Call) (lessor.Criteria, error) {
-	return lessor.Criteria{Prefix: c.LeaseID(), OneLease: true}, oneLease(c)
+func (h *leaseHandlers) oneLeaseID(c route.Call) (lessor.Criteria, error) {
+	return lessor.Criteria{Prefix: c.LeaseID(), OneLease: true}, h.revocable(c)
 }

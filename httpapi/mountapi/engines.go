@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/describe"
 	"github.com/leasehold/leasehold/httpapi/route"
@@ -47,6 +48,11 @@ func (h *engineHandlers) handleMount(c route.Call) (route.Response, error) {
 			return route.Response{}, route.ErrNoData
 		}
 		h.adviseOnRole(c, nil)
+		return route.NoContent, nil
+	}
+
+	if result.Missed != "" {
+		c.Header().Set(client.MissedHeader, result.Missed)
 		return route.NoContent, nil
 	}
 

@@ -97,7 +97,7 @@ func (h *maintenanceHandlers) routes() []route.Row {
 			Input: reconcileFields, Body: client.ReconcileRequest{}, Output: client.Reconciliation{}, Serve: h.reconcile, Slow: true,
 			Help: "Compares a mount's leases with the objects at its target: mount, fix (destroy objects without a lease, " +
 				"and repair the users of an SQL database)."},
-		{Path: "sys/leases/retry", Operation: route.Write, Access: route.Sudo, Where: route.OnLeader,
+		{Path: "sys/leases/retry", Operation: route.Write, Subject: route.LeaseID, Access: route.Sudo, Where: route.OnLeader,
 			Input: retryFields, Body: client.RetryRequest{}, Output: client.RetryCount{}, Statuses: "202b", Serve: h.retryLeases,
 			Slow: true,
 			Help: "Retries failed revocations now: lease_id, prefix, mount, error (a part of its text)."},

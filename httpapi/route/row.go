@@ -22,6 +22,9 @@ type Row struct {
 	// If the path ends in a lease ID, policies are checked with the ID that is used in its place, and otherwise for the bare path. A rule
 	// may be limited to own leases.
 	OneLease string
+	// Subject is what names the one lease or token that the route is about. The call is served in the namespace of that, if it is below the
+	// one that the request names. OneLease implies LeaseID.
+	Subject Subject
 	// Canonical is the path that replaces an old alias. A rule for either of them applies.
 	Canonical string
 
@@ -97,6 +100,15 @@ const (
 	OnLeader
 	// ThisNode means that the route is about the node that receives the request.
 	ThisNode
+)
+
+// Subject is the way in which a request names a single lease or token. The zero value means that it names none.
+type Subject uint8
+
+const (
+	LeaseID  Subject = iota + 1 // by the end of the path, or by the parameter lease_id
+	Token                       // by the parameter token
+	Accessor                    // by the parameter accessor
 )
 
 // Access is what a route requires of its caller.

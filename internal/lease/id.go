@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -37,6 +38,17 @@ func NamespaceOfID(id string) (namespace string, ok bool) {
 
 	// A random part has only letters and digits, so the other characters that a path allows rule it out.
 	return namespace, len(random) >= RandomLen && !strings.ContainsAny(random, "_:@=+-")
+}
+
+// CheckID returns why a text cannot be the ID of a lease, nil if it can. The error does not quote the text, which may be a token.
+func CheckID(id string) error {
+	if CheckPath(id) != nil {
+		return errors.New("a lease ID has only letters, digits, ._:@=+- and single slashes between them, and no quotes or spaces")
+	}
+	if _, endsAsID := NamespaceOfID(id); !endsAsID || !strings.Contains(id, "/") {
+		return fmt.Errorf("a lease ID is the path that issued the lease, a slash, and at least %d letters and digits", RandomLen)
+	}
+	return nil
 }
 
 // CheckPath returns an error that names the fault when p cannot be a lease ID or part of one. Each segment consists of

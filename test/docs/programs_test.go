@@ -81,10 +81,12 @@ func newDatabase(t *testing.T, page string) *database {
 	access := policy + role + files + step{page: page, block: "export ROLE_ID"}.find(t).text
 	env := []string{"URL=" + d.URL(d.Addr), "LOGIN=" + d.User, "SECRET=" + d.Password, "ACCESS=" + access}
 
-	t.Cleanup(func() { run(t, t.TempDir(), "leasehold secrets disable postgresql; leasehold auth disable approle") })
+	t.Cleanup(func() {
+		run(t, t.TempDir(), "leasehold secrets disable postgresql; leasehold auth disable approle; true")
+	})
 	ids := run(t, t.TempDir(), `set -e
 		{
-			leasehold secrets disable postgresql # other pages use this path too
+			leasehold secrets disable postgresql || true # other pages use this path too
 			leasehold secrets enable -path=postgresql database
 			leasehold write postgresql/config/app plugin_name=postgresql-database-plugin connection_url="$URL" \
 				username="$LOGIN" password="$SECRET" allowed_roles=readonly

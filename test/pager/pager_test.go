@@ -299,8 +299,9 @@ func (c *cluster) lostCollector(t *testing.T) {
 	startCollector(t, socket)
 	c.awaitEverywhere(t, `leasehold_problem{kind="audit_down"}`, "0", 0, 1, 2)
 	harness.Eventually(t, "the device to be disabled", func() bool {
-		_, _, code := c.CLI("audit", "disable", "socket")
-		return code == 0
+		// An attempt that has failed may have disabled it.
+		_, stderr, code := c.CLI("audit", "disable", "socket")
+		return code == 0 || strings.Contains(stderr, "Nothing was disabled")
 	})
 }
 

@@ -318,10 +318,13 @@ func lookUp(n entry, err error) (*backend.Response, error) {
 	return &backend.Response{Data: n.found.shown(n.accessor), Accessor: n.accessor}, nil
 }
 
-// destroy removes the secret_id that bySecretID or byAccessor has found, or returns their error. If there is neither, it does nothing.
+// destroy removes the secret_id that bySecretID or byAccessor has found, or returns their error. If there is neither, it says so.
 func destroy(ctx context.Context, r *request, n entry, err error) (*backend.Response, error) {
-	if n.found == nil || err != nil {
+	if err != nil {
 		return nil, err
+	}
+	if n.found == nil {
+		return &backend.Response{Missed: "nothing was destroyed: the role has no such secret ID, which is either wrong or has ended"}, nil
 	}
 	return nil, r.Store.Delete(ctx, n.key)
 }

@@ -202,14 +202,16 @@ func TestRevokingNothingSaysSo(t *testing.T) {
 	}))
 	defer server.Close()
 
-	for _, command := range []string{"lease revoke abc", "lease revoke -yes -prefix db", "lease revoke -yes -prefix -at-most=5 db",
-		"lease revoke -yes -search -label=a:b", "token revoke hvs.other",
-		"token revoke -accessor abc", "token revoke -mode=path auth/jwt"} {
+	for command, want := range map[string]int{
+		"lease revoke db/0YC32hlVYSVDUMa6WYISNrZ2": 0, "lease revoke -yes -prefix db": 0, "lease revoke -yes -prefix -at-most=5 db": 0,
+		"token revoke hvs.other": 0, "token revoke -accessor abc": 0, "token revoke -mode=path auth/jwt": 0,
+		"lease revoke abc": 2, "lease revoke -yes -search -label=a:b": 2,
+	} {
 		shown, code := openTerminal(t).run(t, server.URL, "", strings.Fields(command)...)
-		if code != 0 {
-			t.Errorf("%s: exit code = %d, want 0: %q", command, code, shown)
+		if code != want {
+			t.Errorf("%s: exit code = %d, want %d: %q", command, code, want, shown)
 		}
-		if !strings.Contains(shown, "Nothing was revoked") {
+		if !strings.Contains(strings.ToLower(shown), "nothing was revoked") {
 			t.Errorf("%s: got %q, want that nothing was revoked", command, shown)
 		}
 	}

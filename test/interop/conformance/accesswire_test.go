@@ -94,7 +94,7 @@ func TestAccessResponses(t *testing.T) {
 		ask("DELETE", "auth/token/roles/none", nil, nil).want(204)
 		ask("PUT", "auth/token/revoke", `{"token":"none"}`, nil).want(204)
 
-		r := ask("POST", "auth/token/revoke-accessor", `{"accessor":"none"}`, nil).want(200)
+		r := ask("POST", "auth/token/revoke-accessor", `{"accessor":"0YC32hlVYSVDUMa6WYISNrZ2"}`, nil).want(200)
 		if w := r.strings("warnings"); len(w) != 1 || w[0] != "No token found with this accessor" {
 			t.Errorf("%s: warnings are %q, want only that no token has this accessor", r.asked, w)
 		}

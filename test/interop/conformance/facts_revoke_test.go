@@ -11,11 +11,16 @@ import (
 	"time"
 )
 
+// goneLease is a well-formed ID that no lease has.
+const goneLease = "secret/foo/0YC32hlVYSVDUMa6WYISNrZ2"
+
 func TestFact02_RevokeOfAnUnknownLease(t *testing.T) {
 	onEachNode(t, func(t *testing.T, node int) {
 		// By default sync is false, and the response is 202. With sync it is 204, as upstream.
-		send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/revoke/secret/foo/1234"}).want(202)
-		r := send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/revoke/secret/foo/1234", body: `{"sync":true}`}).want(204)
+		// Upstream also accepts a text that cannot be a lease ID.
+		send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/revoke/secret/foo/1234"}).want(400)
+		send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/revoke/" + goneLease}).want(202)
+		r := send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/revoke/" + goneLease, body: `{"sync":true}`}).want(204)
 		if r.body != "" {
 			t.Errorf("the body is %q, want none", r.body)
 		}

@@ -94,31 +94,34 @@ func TestClientsNamespaces(t *testing.T) {
 		if keys := s(in(team).List("sys/leases/lookup/locks/a")).Data["keys"]; len(keys.([]any)) != 3 {
 			t.Errorf("%s lists the leases %v, want its own three", team, keys)
 		}
-		unknownInOthers(t, at, team, leases[0], []string{"", sub})
-		unknownInOthers(t, at, sub, below, []string{"", team})
+		unknownBelow(t, at, team, leases[0], sub)
+
+		// From above, an ID leads to its namespace.
+		s(in("").Renew(below, 60))
+		ok(t, in(team).Revoke(below))
+		_, err := in(sub).Renew(below, 60)
+		refused(t, in(sub), err, 400)
 		if none := s(at(0).List("sys/leases/lookup/locks")); none != nil {
 			t.Errorf("the root namespace lists %v", none.Data)
 		}
 
 		c := in(unique("never"))
-		_, err := c.ListMounts()
+		_, err = c.ListMounts()
 		refused(t, c, err, 404)
 	})
 }
 
-// unknownInOthers checks that every call treats a lease of another namespace like one that does not exist.
-func unknownInOthers(t *testing.T, at func(int) sdk, home, lease string, elsewhere []string) {
+// unknownBelow checks that every call for a lease is refused in a namespace below that of the lease.
+func unknownBelow(t *testing.T, at func(int) sdk, home, lease, below string) {
 	t.Helper()
-	for _, ns := range elsewhere {
-		c := at(0).WithNamespace(ns)
-		_, err := c.Lookup(lease)
-		refused(t, c, err, 400)
-		_, err = c.Renew(lease, 60)
-		refused(t, c, err, 400)
-		for _, revoke := range []func(string) error{c.Revoke, c.RevokePrefix, c.RevokeForce,
-			func(id string) error { return c.RevokeWith(id, false, false, true) }} {
-			ok(t, revoke(lease)) // the same response as for a lease that does not exist
-		}
+	c := at(0).WithNamespace(below)
+	_, err := c.Lookup(lease)
+	refused(t, c, err, 400)
+	_, err = c.Renew(lease, 60)
+	refused(t, c, err, 400)
+	for _, revoke := range []func(string) error{c.Revoke, c.RevokePrefix, c.RevokeForce,
+		func(id string) error { return c.RevokeWith(id, false, false, true) }} {
+		refused(t, c, revoke(lease), 400)
 	}
 
 	for node := 1; node <= 3; node++ {
@@ -160,12 +163,15 @@ func TestClientsTenants(t *testing.T) {
 			refused(t, c, err, status)
 		}
 
-		for _, ns := range []string{"", two} { // not even with full permissions
-			c := at(0).WithNamespace(ns)
-			_, err := c.LookupAccessor(admin.Accessor)
-			refused(t, c, err, 400)
-			_ = c.RevokeAccessor(admin.Accessor) // an unknown accessor is not an error
-			listed := s(c.List("auth/token/accessors"))
+		// An accessor leads downwards, but not sideways, not even with full permissions.
+		s(at(0).LookupAccessor(admin.Accessor))
+		beside := at(0).WithNamespace(two)
+		_, unknown := beside.LookupAccessor(admin.Accessor)
+		refused(t, beside, unknown, 400)
+		refused(t, beside, beside.RevokeAccessor(admin.Accessor), 400)
+
+		for _, ns := range []string{"", two} {
+			listed := s(at(0).WithNamespace(ns).List("auth/token/accessors"))
 			if listed != nil && slices.Contains(listed.Data["keys"].([]any), any(admin.Accessor)) {
 				t.Errorf("%q lists the accessor of a token of %s", ns, one)
 			}

@@ -183,12 +183,12 @@ func TestLeniency(t *testing.T) {
 
 	for _, sync := range []any{true, "true", "1", "t", 1} {
 		t.Run(fmt.Sprintf("sync %v (%T)", sync, sync), func(t *testing.T) {
-			call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": "no/such", "sync": sync}).want(204)
+			call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": goneLease, "sync": sync}).want(204)
 		})
 	}
 	for _, sync := range []any{false, "false", "0", "f", 0} {
 		t.Run(fmt.Sprintf("sync %v (%T)", sync, sync), func(t *testing.T) {
-			call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": "no/such", "sync": sync}).want(202)
+			call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": goneLease, "sync": sync}).want(202)
 		})
 	}
 }

@@ -50,9 +50,7 @@ func TestEmptyResultsLeadToTheOtherNamespaceWithoutACommand(t *testing.T) {
 	p.until("the prefix there", `document.querySelector("[data-total]")?.dataset.total === "1"`)
 
 	p.goTo("lease/" + id)
-	p.sees("There is no such lease")
-	p.quotesNoFlag()
-	p.press("main", "Open it there")
+	p.isIn("unsearched/eu")
 	p.sees("Facts", "root: db/app")
 
 	p.goTo("leases")

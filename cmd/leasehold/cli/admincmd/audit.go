@@ -152,9 +152,8 @@ path hashes values with a different key.`,
 			return kit.Failed(err, "disabling audit device")
 		}
 
-		result.Report("Success! Disabled audit device (if it was enabled) at: %s/",
+		return result.ReportRemoval("Success! Disabled audit device (if it was enabled) at: %s/",
 			"Nothing was disabled: there is no audit device at %s/.", path)
-		return nil
 	})
 	return cmd
 }

@@ -87,9 +87,8 @@ func disableCommand(
 			return kit.Failed(err, "disabling %s at %s/", kind.what, path)
 		}
 
-		result.Report("Success! Disabled the %s (if it existed) at: %s/",
+		return result.ReportRemoval("Success! Disabled the %s (if it existed) at: %s/",
 			"Nothing was disabled: there is no %s at %s/.", kind.what, path)
-		return nil
 	})
 	return cmd
 }

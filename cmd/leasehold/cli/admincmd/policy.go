@@ -133,9 +133,8 @@ func policyDeleteCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 			return kit.Failed(err, "deleting policy %s", name)
 		}
 
-		result.Report("Success! Deleted policy: %s",
+		return result.ReportRemoval("Success! Deleted policy: %s",
 			"Nothing was deleted: there is no policy %s.", name)
-		return nil
 	})
 	return cmd
 }

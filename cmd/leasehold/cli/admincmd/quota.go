@@ -224,9 +224,8 @@ func quotaDeleteCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 			return kit.Failed(err, "deleting the quota %s", args[0])
 		}
 
-		result.Report("Success! Deleted the quota (if it existed): %s",
+		return result.ReportRemoval("Success! Deleted the quota (if it existed): %s",
 			"Nothing was deleted: there is no such quota: %s", args[0])
-		return nil
 	})
 	return cmd
 }

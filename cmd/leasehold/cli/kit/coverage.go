@@ -13,12 +13,6 @@ import (
 	"github.com/leasehold/leasehold/internal/suggest"
 )
 
-// otherNamespaceError is the error of a request that the server has accepted, and that has found nothing because it was sent to the wrong
-// namespace. The API must report success to Vault's clients, but a person would conclude from it that nothing is left to do.
-type otherNamespaceError struct{ advice string }
-
-func (e *otherNamespaceError) Error() string { return "nothing was found in this namespace" }
-
 // coverage collects the server's notes about what the result of a command does not cover, such as the namespaces below. It is safe for
 // concurrent use.
 type coverage struct {
@@ -26,11 +20,13 @@ type coverage struct {
 	notes []string   // in the order of their arrival, without duplicates
 }
 
-// check collects the notes in the headers of a successful response. It returns an otherNamespaceError if the request belongs to another
-// namespace.
+// check collects the notes in the headers of a successful response. It returns a missError if they say that the request has missed.
 func (cov *coverage) check(h http.Header) error {
 	if h.Get(client.OtherNamespaceHeader) != "" {
-		return &otherNamespaceError{advice: charset.Escape(strings.Join(h.Values(client.WarningHeader), "; "))}
+		return Missed("nothing was found in this namespace", charset.Escape(strings.Join(h.Values(client.WarningHeader), "; ")))
+	}
+	if what := h.Get(client.MissedHeader); what != "" {
+		return Missed(charset.Escape(what), "check the name, and -namespace")
 	}
 
 	cov.mu.Lock()

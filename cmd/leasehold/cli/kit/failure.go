@@ -146,13 +146,13 @@ func (rep *Reporter) explain(f *Failure) (what, why, try string, code int) {
 	if f.local || errors.Is(f.Err, client.ErrPath) {
 		return f.Err.Error(), "", "", ExitLocal
 	}
-	if errors.Is(f.Err, client.ErrUsernameIgnored) || errors.Is(f.Err, client.ErrNodeTooOld) {
+	if errors.Is(f.Err, client.ErrUsernameIgnored) || errors.Is(f.Err, client.ErrNodeTooOld) || errors.Is(f.Err, client.ErrNotAwaited) {
 		return f.Err.Error(), "", "", ExitServer
 	}
 
 	// These two are responses of the server.
-	if other, ok := errors.AsType[*otherNamespaceError](f.Err); ok {
-		return other.Error() + ".", "", other.advice + ".", ExitServer
+	if miss, ok := errors.AsType[*missError](f.Err); ok {
+		return miss.what + ".", "", miss.advice + ".", ExitServer
 	}
 	if refused, ok := errors.AsType[*client.Error](f.Err); ok {
 		return refusal(refused), quoteResponse(refused), rep.hint(refused), ExitServer

@@ -83,7 +83,6 @@ func DeletePath(ctx context.Context, c *client.Client, out *Output, path string,
 	}
 
 	out.Warn(secret.Warnings)
-	result.Report("Success! Data deleted (if it existed) at: %s",
+	return result.ReportRemoval("Success! Data deleted (if it existed) at: %s",
 		"Nothing was deleted: there is nothing at %s.", path)
-	return nil
 }

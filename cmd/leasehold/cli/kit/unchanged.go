@@ -19,12 +19,22 @@ func (out *Output) WatchOutcome(c *client.Client) (*client.Client, *Outcome) {
 	return c.WithResponseHeaders(func(h http.Header) { o.unchanged = h.Get(client.UnchangedHeader) == "true" }), o
 }
 
-// Report prints the message success, or the message unchanged if there was nothing to do. Both are formats for args. Neither makes the
-// command fail, so that a script can be repeated.
+// Report prints the message success, or the message unchanged if there was nothing to do. Both are formats for args. It is for a command
+// whose object exists, and already was as it should be.
 func (o *Outcome) Report(success, unchanged string, args ...any) {
 	if o.unchanged {
 		fmt.Fprintf(o.out.Stderr, unchanged+"\n", args...)
 		return
 	}
 	o.out.Success(success, args...)
+}
+
+// ReportRemoval is Report for a command that removes something by its name. If there was no such thing, it returns the exit code for that:
+// the name may be misspelt, and what was meant still in force.
+func (o *Outcome) ReportRemoval(success, unchanged string, args ...any) error {
+	o.Report(success, unchanged, args...)
+	if o.unchanged {
+		return ExitCode(ExitServer)
+	}
+	return nil
 }

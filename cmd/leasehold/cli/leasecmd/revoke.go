@@ -1,6 +1,7 @@
 package leasecmd
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
@@ -9,6 +10,8 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 // revokeFlags are the flags of both spellings of revoke.
@@ -47,7 +50,11 @@ leases of any tokens among them. -preview shows what would be revoked, and -at-m
 if more leases match than expected.
 
 -force removes the leases even if their credentials cannot be destroyed. You must then clean up what
-is left at the target.`,
+is left at the target.
+
+A lease's ID leads to its namespace, if that is below yours; a prefix or a search covers one
+namespace. The exit code is 2 for an argument that is no ID, a prefix of no mount, and a search that
+matches nothing, now or in the history. It is 0 for a lease that is gone and for an empty prefix.`,
 		Example: `  leasehold lease revoke hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2
   leasehold lease revoke -sync hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2
   leasehold lease revoke -prefix hooks/creds/ci
@@ -124,6 +131,8 @@ func revokeRunE(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, 
 		}
 
 		switch {
+		case flags.preview && !flags.prefix:
+			return previewLease(cmd.Context(), c, out, id)
 		case flags.preview:
 			return revocation.Preview(cmd.Context(), c, out, client.Search{Prefix: id})
 		case flags.atMost > 0 && (flags.force || !flags.prefix):
@@ -145,20 +154,38 @@ func revokeRunE(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, 
 	})
 }
 
-// revokeLease revokes one lease, and reports the result. It is no error if there is no such lease.
+// revokeLease revokes one lease, and reports the result. It is no error if the lease is gone.
 func revokeLease(cmd *cobra.Command, c *client.Client, out *kit.Output, id string, how client.Revocation) error {
 	done, err := c.Revoke(cmd.Context(), id, client.RevokeOptions{How: how})
+
+	// The server refuses what is no ID, but its advice is for programs.
+	missed := client.CodeOf(err) == client.Invalid || (err == nil && done.Leases == 0)
+	if missed && lease.CheckID(id) != nil {
+		return notAnID(id)
+	}
 	if err != nil {
 		return kit.Failed(err, "revoking lease %s", id)
 	}
 
 	// A server that does not report a count gives -1, and so gets the usual message.
 	if done.Leases == 0 {
-		explainNoLease(out, id)
+		fmt.Fprintf(out.Stderr, "Nothing was revoked: there is no lease with the ID %s.\n", id)
 		return nil
 	}
 	printRevoked(out, done, how, "Success! Revoked lease: %s (if it existed)", id)
 	return nil
+}
+
+// previewLease shows what revoking one lease would end. A preview is a search, which covers one namespace, so it is made in that of the
+// lease. If the lookup fails, the preview says why, or finds nothing.
+func previewLease(ctx context.Context, c *client.Client, out *kit.Output, id string) error {
+	if lease.CheckID(id) != nil {
+		return notAnID(id)
+	}
+	if found, err := c.WithWrapTTL(0).LookupLease(ctx, id); err == nil {
+		c = c.WithNamespace(found.Data.NamespacePath)
+	}
+	return revocation.Preview(ctx, c, out, client.Search{Prefix: id})
 }
 
 // revokePrefix revokes all leases below a prefix, shows the progress of the job while it waits, and reports the result.
@@ -227,6 +254,9 @@ func revokeSearch(
 	if done.Leases == 0 && done.Warning == "" {
 		fmt.Fprintf(out.Stderr, "Nothing was revoked: there are no leases with %s.\n", revocation.DescribeSearch(which))
 		revocation.SuggestNames(cmd.Context(), c, out, which)
+		if !onceMatched(cmd.Context(), c, which) {
+			return kit.ExitCode(kit.ExitServer)
+		}
 		return nil
 	}
 
@@ -237,17 +267,45 @@ func revokeSearch(
 	return nil
 }
 
-// explainNoLease says that a revocation found no lease with this ID, and guesses why. An ID without a slash is probably only the last
-// segment of one, as "list sys/leases/lookup/PREFIX" shows it, or the name of a database user. Any other may be a prefix.
-func explainNoLease(out *kit.Output, id string) {
-	fmt.Fprintf(out.Stderr, "Nothing was revoked: there is no lease with the ID %s.\n", id)
-	if !strings.Contains(id, "/") {
-		fmt.Fprintf(out.Stderr,
-			"An ID begins with the path that issued the lease. If \"lease list PREFIX\" showed this name, it is PREFIX/%s.\n", id)
-		fmt.Fprintf(out.Stderr, "If it is the name of a database user, find its lease with: leasehold lease search -username=%s\n", id)
-	} else {
-		fmt.Fprintln(out.Stderr, "To revoke all leases below a path, add -prefix.")
+// onceMatched reports whether a search that finds nothing names leases that are merely gone. Otherwise one of its names may be misspelt.
+func onceMatched(ctx context.Context, c *client.Client, which client.Search) bool {
+	// The server has checked these criteria.
+	if which == (client.Search{Prefix: which.Prefix, Mount: which.Mount, Accessor: which.Accessor}) {
+		return true
 	}
+
+	// The history does not know labels.
+	if which.Label != "" {
+		return false
+	}
+
+	filter := client.LeaseFilter{Prefix: which.Prefix, Mount: which.Mount, Role: which.Role, Accessor: which.Accessor,
+		DisplayName: which.DisplayName, Auth: which.Auth, Address: which.Address}
+	for page := (client.Page{Limit: 1}); ; {
+		past, err := c.WithWrapTTL(0).History(ctx, filter, page)
+		switch {
+		case err != nil:
+			return false
+		case len(past.Data.Leases) > 0:
+			return true
+		case past.Data.Next == "":
+			return false
+		}
+		page.After = past.Data.Next
+	}
+}
+
+// notAnID returns the error for an argument that cannot be a lease ID, and guesses what it is. One without a slash is probably only the
+// last segment of an ID, as "lease list" shows it, or the name of a database user. Any other may be a prefix.
+func notAnID(text string) error {
+	text = charset.Escape(text)
+
+	try := "the whole ID, without quotes. To revoke all leases below a path, add -prefix"
+	if !strings.Contains(text, "/") {
+		try = fmt.Sprintf(`PREFIX/%s, if "lease list PREFIX" showed this name. If it is the name of a database user, `+
+			`find its lease with "leasehold lease search -username=%[1]s"`, text)
+	}
+	return kit.Failed(kit.Missed("this is no lease ID, so nothing was revoked", try), "revoking lease %s", text)
 }
 
 func explainNoPrefix(out *kit.Output, prefix string) {

@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 func tokenRevokeCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
@@ -20,7 +22,8 @@ func tokenRevokeCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 		Short: "Revoke a token, its children and all their leases",
 		Long: `Revokes a token, its children, and every lease that any of them took. With -mode=orphan the children
 are kept, without a parent. With -mode=path the argument is a path, and all tokens created through
-it are revoked. -preview shows what would be revoked.
+it are revoked. -preview shows what would be revoked. A token or an accessor leads to its namespace,
+if that is below yours and you may make the call there.
 
 The credentials of the leases are destroyed in the background. After a leak, use this instead, which
 waits for them and fails if one is left: leasehold lease revoke -sync -search -accessor=ACCESSOR`,
@@ -63,13 +66,17 @@ waits for them and fails if one is left: leasehold lease revoke -sync -search -a
 			return kit.Failed(err, "revoking token")
 		}
 
-		if done.Leases == 0 {
+		switch {
+		case done.Leases != 0:
+		case !self && !accessor && mode != "path" && accessorForm.MatchString(strings.TrimSpace(args[0])):
+			return kit.Failed(kit.Missed("nothing was revoked: this is an accessor, not a token", "adding -accessor"), "revoking token")
+		case !self && mode != "path" && lease.CheckID(strings.TrimSpace(args[0])) == nil:
+			return kit.Failed(kit.Missed("nothing was revoked: this is a lease ID, not a token", `"leasehold lease revoke"`), "revoking token")
+		default:
 			fmt.Fprintln(out.Stderr, "Nothing was revoked: there is no such token.")
-			if !self && !accessor && mode != "path" && accessorForm.MatchString(args[0]) {
-				fmt.Fprintln(out.Stderr, "It looks like an accessor: if it is one, add -accessor. Its token may still be valid.")
-			}
 			return nil
 		}
+
 		out.Success("Success! Revoked token (if it existed)")
 		explainUnfinished(out, done)
 		return nil
@@ -128,6 +135,10 @@ func previewToken(ctx context.Context, c *client.Client, out *kit.Output, args [
 	case mode == "path":
 		return revocation.Preview(ctx, c, out, client.Search{Prefix: kit.CleanPath(args[0])})
 	case accessor:
+		// A preview covers one namespace, so it is made in that of the token. It can also tell of a token that a lookup does not find.
+		if found, err := c.WithWrapTTL(0).LookupAccessor(ctx, args[0]); err == nil {
+			c = c.WithNamespace(found.Data.NamespacePath)
+		}
 		return revocation.Preview(ctx, c, out, client.Search{Accessor: args[0]})
 	}
 
@@ -143,7 +154,7 @@ func previewToken(ctx context.Context, c *client.Client, out *kit.Output, args [
 		return kit.Failed(err, "looking up the token")
 	}
 
-	return revocation.Preview(ctx, c, out, client.Search{Accessor: found.Data.Accessor})
+	return revocation.Preview(ctx, c.WithNamespace(found.Data.NamespacePath), out, client.Search{Accessor: found.Data.Accessor})
 }
 
 // accessorForm matches an accessor, which ends in the ID of its namespace unless that is the root.

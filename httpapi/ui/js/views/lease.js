@@ -8,7 +8,7 @@ import { duration, exact, last, now, parseTime, plural } from "../format.js";
 import * as namespaces from "../namespaces.js";
 import { note } from "../notes.js";
 import { badge, body, downFor, earlierEnd, empty, icon, limitOf, panel, when } from "../parts.js";
-import { href } from "../routes.js";
+import { go, href } from "../routes.js";
 import * as who from "../who.js";
 import * as actions from "./leaseactions.js";
 import { holderAddress } from "./search.js";
@@ -30,6 +30,11 @@ export async function load(place, signal) {
     timeline.load(place.rest, signal),
     widestSearch(signal),
   ]);
+
+  // An ID leads to its namespace, and so does the page: its links, events and rights are those of one namespace.
+  const home = namespaces.parse(answer.body?.data?.namespace_path ?? past?.namespace ?? place.namespace);
+  if (home !== place.namespace && !signal.aborted) go(href("lease", place.rest, {}, home), true);
+
   if (answer.status === 400) return { lease: null, past, widest, warning: warningOf(answer) || warning };
 
   seen.add(seenAs(place));
@@ -75,7 +80,7 @@ function gone(place, past, widest) {
   if (!past && seen.has(seenAs(place))) return empty("This lease has ended", "It was revoked or expired, and its credential is gone.", up);
   if (!past) {
     const causes = "It has ended, its ID is not spelled like this, or this token may not see it.";
-    return empty("There is no such lease", `${causes} IDs are case-sensitive, and belong to one namespace.`, up);
+    return empty("There is no such lease", `${causes} IDs are case-sensitive.`, up);
   }
 
   const outcome = past.type === "forgotten"
