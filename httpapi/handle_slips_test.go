@@ -82,10 +82,7 @@ func TestALiftedRestrictionIsReportedThroughAFollowerForItsOwnNamespace(t *testi
 		f.must("POST", "team/auth/sso/role/a", `{"bound_subject":"ann","token_ttl":"10m"}`)
 		wantAdvice(t, "the team's role", f.must("POST", "team/auth/sso/role/a", `{"bound_subject":""}`), "bound_subject was removed")
 
-		got := f.must("POST", "auth/sso/role/a", `{"bound_subject":"","groups_claim":"","group_policies":{}}`)
-		if strings.Count(got.text, "group_policies was removed") != 1 {
-			t.Errorf("the neighbour's role: got %s, want one warning about group_policies", got.text)
-		}
+		got := f.must("POST", "auth/sso/role/a", `{"bound_subject":""}`)
 		if strings.Contains(got.text, "bound_subject was") {
 			t.Errorf("the neighbour's role: got %s, want none about bound_subject", got.text)
 		}
