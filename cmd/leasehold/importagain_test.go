@@ -96,8 +96,8 @@ func TestImportDoesNotTakeRefusedTLSForAStoppedServer(t *testing.T) {
 	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, trust := range []string{"", ca} {
-		got := runImport(&side{t, server.URL, "old"}, here, 2, "-old-server-stopped", "-from-ca-cert="+trust)
+	for _, trust := range [][]string{nil, {"-from-ca-cert=" + ca}} {
+		got := runImport(&side{t, server.URL, "old"}, here, 2, append(trust, "-old-server-stopped")...)
 		if !strings.Contains(got.stderr, "tls: ") {
 			t.Errorf("trusting %q: got %s, want the reason", trust, got.stderr)
 		}

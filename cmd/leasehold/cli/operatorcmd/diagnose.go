@@ -24,11 +24,11 @@ func diagnoseCommand(conn *kit.Connection, out *kit.Output, rep *kit.Reporter) *
 		Long: `Answers three questions: does the cluster survive the loss of a node, would every node start again,
 and could it be recovered from the newest backup? Each member reads its configuration and files and
 tries its key sources, and the newest backup is read and verified. Each finding has a remedy, and
-what no node can check is listed. So is each stored role, policy or setting that a write would refuse.
-It needs read and sudo on sys/diagnose.
+what no node can check is listed. So is each stored role, policy or setting that a write would
+refuse. It needs read and sudo on sys/diagnose.
 
-The exit code is 0 if all is well, 2 if an answer is not yes or such an object exists, 3 if there are
-only warnings, and 1 if the cluster could not be asked.`,
+The exit code is 0 if all is well, 2 if an answer is not yes or such an object exists, 3 if there
+are only warnings, and 1 if the cluster could not be asked.`,
 		Example: `  leasehold operator diagnose
   leasehold operator diagnose -format=json`,
 	}
