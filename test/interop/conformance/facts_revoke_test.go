@@ -241,7 +241,7 @@ func TestFact77_TheBodyBeatsThePath(t *testing.T) {
 
 func TestFact78_AnUnknownLease(t *testing.T) {
 	onEachNode(t, func(t *testing.T, node int) {
-		body := map[string]any{"lease_id": "no/such/lease"}
+		body := map[string]any{"lease_id": goneLease}
 		send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/lookup", body: body}).wantError(400, "invalid lease")
 		send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/renew", body: body}).wantError(400, "lease not found")
 		body["sync"] = true
