@@ -19,6 +19,7 @@ const (
 	CodeAtMostExceeded     ErrorCode = "at_most_exceeded"
 	CodeLeaseQuotaExceeded ErrorCode = "lease_quota_exceeded"
 	CodeKeyReused          ErrorCode = "idempotency_key_reused"
+	CodeParameterUnknown   ErrorCode = "parameter_unknown"
 
 	CodeLockHeld          ErrorCode = "lock_held"
 	CodeLockLimitMismatch ErrorCode = "lock_limit_mismatch"

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/internal/sleep"
 )
 
-// Errors of locks. errors.Is finds them in the error of a call, and in the cause of a HeldLock's context. ErrNotALock means that a response
-// lacks the fields that a lock's response has.
+// Errors of locks. errors.Is finds them in the error of a call, and in the cause of a HeldLock's context. ErrNotALock means that the path
+// does not know the parameters of a lock, or that its response lacks a lock's fields.
 var (
 	ErrLockHeld     = errors.New("lock is held")          // others have every slot, or the slots are blocked
 	ErrLockLost     = errors.New("the lock is lost")      // its lease has ended, or could not be renewed in time

@@ -179,6 +179,11 @@ func (a *acquisition) ask(ctx context.Context, wait time.Duration) (*Envelope[Lo
 		a.pending = false
 		return nil, fmt.Errorf("acquire %s: %w", a.path, ErrNotALock)
 
+	// Another kind of engine has refused the parameters of a lock.
+	case unknownParameter(err):
+		a.pending = false
+		return nil, fmt.Errorf("acquire %s: %w: %w", a.path, ErrNotALock, err)
+
 	// The server has confirmed that the key neither waits nor has a valid lease.
 	case errors.Is(err, ErrLockHeld), keySpent(err):
 		a.pending = false
@@ -226,6 +231,12 @@ func (a *acquisition) giveUp(ctx context.Context, cause error) error {
 func keySpent(err error) bool {
 	refused, ok := errors.AsType[*Error](err)
 	return ok && refused.Code == Conflict && !errors.Is(err, ErrLockHeld) && strings.Contains(refused.Reason(), keyHeader)
+}
+
+// unknownParameter reports whether the path of a call does not know one of its parameters.
+func unknownParameter(err error) bool {
+	refused, ok := errors.AsType[*Error](err)
+	return ok && refused.ErrorCode == CodeParameterUnknown
 }
 
 // toldToRepeat reports whether a node has responded with an error that a failover causes, as when it ends a wait because it is stopping.

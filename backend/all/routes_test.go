@@ -77,3 +77,14 @@ func TestEveryFieldOfAReadCanBeWrittenBack(t *testing.T) {
 		}
 	}
 }
+
+// "leasehold run" sends wait to whatever it leases from, also where there is no queue.
+func TestEveryIssuanceAcceptsWait(t *testing.T) {
+	for _, engine := range all.Specs() {
+		for _, r := range engine.Routes() {
+			if r.Class == backend.Issue && r.Input.Unknown(map[string]any{backend.WaitParam: "10s"}) != nil {
+				t.Errorf("%s %s refuses it", engine.Type, r.Path)
+			}
+		}
+	}
+}

@@ -17,8 +17,9 @@ const (
 	maxShownName  = 128 // the characters of each
 )
 
-// mountPoint is harmless in every table. The client node-vault sends all arguments of a call in its body, also this part of the path.
-const mountPoint = "mount_point"
+// alwaysHarmless are ignored by every table that lacks them. Set-up scripts give a description to all kinds of objects. The client
+// node-vault sends all arguments of a call in its body, also the mount_point of its path.
+var alwaysHarmless = []string{"description", "mount_point"}
 
 // Harmless returns a copy of the table that also accepts parameters of these names, with any value, and ignores them. They are those that a
 // read returns, and those of Vault's that nobody could expect to restrict anything.
@@ -33,7 +34,7 @@ func (t *Table) Ignores(name string, value any) bool {
 	if f := t.Find(name); f != nil {
 		return f.InPath || !HasValue(value)
 	}
-	if name == mountPoint || (t != nil && slices.Contains(t.harmless, name)) {
+	if slices.Contains(alwaysHarmless, name) || (t != nil && slices.Contains(t.harmless, name)) {
 		return true
 	}
 
@@ -110,7 +111,7 @@ func (list Unknowns) Refusal() *lease.Error {
 	for _, u := range list.shown() {
 		reasons = append(reasons, u.describe())
 	}
-	refusal := lease.Invalidf("nothing was done: %s%s", strings.Join(reasons, "; "), list.more())
+	refusal := lease.Invalidf("nothing was done: %s%s", strings.Join(reasons, "; "), list.more()).WithCode(lease.CodeParameterUnknown)
 
 	if first := list[0]; first.suggestion() == "" {
 		refusal.Hint = "leave it out: no parameters are taken here"

@@ -3,6 +3,7 @@ package accessapi
 import (
 	"slices"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
@@ -21,14 +22,17 @@ func (h Handlers) NamespaceRoutes() []route.Row { return h.namespaces.routes() }
 // PasswordPolicyRoutes returns the rows for password policies.
 func (h Handlers) PasswordPolicyRoutes() []route.Row { return h.passwords.routes() }
 
+// newTokenTable ignores wait, which "leasehold run" sends to whatever it leases from.
+var newTokenTable = field.NewTable(newTokenFields...).Harmless(backend.WaitParam)
+
 func (h *tokenHandlers) routes() []route.Row {
 	return slices.Concat([]route.Row{
 		{Path: "auth/token/create", Operation: route.Write, Where: route.OnLeader, Finish: route.FinishedWithToken,
-			Input: field.NewTable(newTokenFields...), Body: client.TokenCreateRequest{}, Form: apidoc.NewToken, Serve: h.createToken,
+			Input: newTokenTable, Body: client.TokenCreateRequest{}, Form: apidoc.NewToken, Serve: h.createToken,
 			Help: "Creates a child of the calling token: ttl, explicit_max_ttl, " +
 				"period, policies, num_uses, no_parent, meta, display_name."},
 		{Path: "auth/token/create-orphan", Operation: route.Write, Where: route.OnLeader, Finish: route.FinishedWithToken,
-			Input: field.NewTable(newTokenFields...), Body: client.TokenCreateRequest{}, Form: apidoc.NewToken, Serve: h.createToken,
+			Input: newTokenTable, Body: client.TokenCreateRequest{}, Form: apidoc.NewToken, Serve: h.createToken,
 			Help: "Creates a token without a parent."},
 	}, h.roleRoutes(), []route.Row{
 		{Path: "auth/token/accessors", Operation: route.List, Access: route.Sudo,
@@ -79,7 +83,7 @@ func (h *tokenHandlers) routes() []route.Row {
 func (h *tokenHandlers) roleRoutes() []route.Row {
 	return []route.Row{
 		{Path: "auth/token/create/{name}", Operation: route.Write, Where: route.OnLeader, Finish: route.FinishedWithToken,
-			Input: field.NewTable(append(newTokenFields, roleName)...), Body: client.TokenCreateRequest{}, Form: apidoc.NewToken,
+			Input: newTokenTable.With(roleName), Body: client.TokenCreateRequest{}, Form: apidoc.NewToken,
 			Serve: h.createRoleToken,
 			Help: "Creates a token with a role, which can allow policies that the caller does not have. " +
 				"Parameters as for auth/token/create."},

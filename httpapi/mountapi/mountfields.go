@@ -54,7 +54,7 @@ var mountFields = field.NewTable(param.InPath("path", "The path at which to moun
 	param.Text("description", "A description."),
 	param.Texts("options", "Options of the type, by name."),
 	field.Field{
-		Name: "config", Kind: field.Object, Fields: field.NewTable(configFields...).Harmless(idleSettings...).Harmless("description"),
+		Name: "config", Kind: field.Object, Fields: field.NewTable(configFields...).Harmless(idleSettings...),
 		Help: "The settings of the mount.",
 	},
 	param.Flag("local", "Stored and shown, without effect."), param.Flag("seal_wrap", "Stored and shown, without effect."),

@@ -42,7 +42,8 @@ var (
 		field.Field{Name: "ttl", Kind: field.Duration, Null: field.Unchanged, Help: "How long it is valid; default: the role's setting."},
 		cidrs("cidr_list", "The addresses and networks from which logins with it are allowed."),
 		cidrs("token_bound_cidrs", "The addresses and networks from which the token can be used, instead of the role's."),
-		field.Field{Name: "metadata", Kind: field.Map, Help: "Metadata of the token, by key."},
+		// Older versions of hvac send meta.
+		field.Field{Name: "metadata", Aliases: []string{"meta"}, Kind: field.Map, Help: "Metadata of the token, by key."},
 	).Named("SecretID")
 	customSecretID = newSecretID.With(idField).Named("CustomSecretID")
 

@@ -61,7 +61,7 @@ var (
 		field.Field{Name: "role_arn", Kind: field.Text, Help: "The role to assume, if there are several."},
 		field.Field{Name: "role_session_name", Kind: field.Text, Help: "The name of the session in AWS's logs."},
 		field.Field{Name: "mfa_code", Kind: field.Text, Help: "The current code of the MFA device."},
-	).Named("AwsCreds")
+	).Harmless(backend.WaitParam).Named("AwsCreds")
 	credentialFields = field.NewTable(
 		field.Field{Name: "access_key", Kind: field.Text, Help: "The ID of the access key."},
 		field.Field{Name: "secret_key", Kind: field.Text, Help: "The secret of that key."},

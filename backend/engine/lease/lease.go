@@ -51,7 +51,7 @@ var fields = field.NewTable(
 	field.Field{Name: "data", Kind: field.Object, Help: "Your own data, which is returned in the response."},
 	field.Field{Name: "keep_data", Kind: field.Bool, Help: "Whether to store the data and show it to the lease's owner."},
 	field.Field{Name: "labels", Kind: field.Map, Help: "Your own labels, by name."},
-).Named("Lease")
+).Harmless(backend.WaitParam).Named("Lease")
 
 var routes = backend.NewRouteTable([]backend.Route{
 	{Path: "{path}", Operation: backend.Write, Class: backend.Issue, Input: fields, Output: field.FreeForm(),

@@ -40,7 +40,7 @@ var (
 	).Named("RabbitmqRole")
 	credsFields = field.NewTable(nameField,
 		field.Field{Name: "ttl", Kind: field.Duration, Help: "The TTL of the user."},
-	).Named("RabbitmqCreds")
+	).Harmless(backend.WaitParam).Named("RabbitmqCreds")
 	loginFields = field.NewTable(
 		field.Field{Name: "username", Kind: field.Text, Help: "The name of the user."},
 		field.Field{Name: "password", Kind: field.Text, Help: "Its password."},
