@@ -99,7 +99,7 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) error {
 // all the same, because Vault's clients revoke the prefixes of mounts that they have disabled.
 func (p *pipeline) explainUnknownMount(c *call) {
 	of := c.handler.coverage.criteria
-	if of == nil || of.Prefix == "" || !c.needsLeader() || c.subject() != 0 {
+	if of == nil || of.Prefix == "" || !c.handler.coverage.foundNone || !c.needsLeader() || c.subject() != 0 {
 		return
 	}
 

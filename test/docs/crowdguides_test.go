@@ -47,14 +47,16 @@ func TestALeakInACrowdedCluster(t *testing.T) {
 	c.neighbours["blog/postgresql"] = c.lease(client("blog"), "blog/postgresql")
 	c.neighbours["postgresql"] = c.lease(client("root"), "postgresql")
 
-	// What the alert and the leaked response say leads nowhere without the namespace, and names it.
-	for _, command := range []string{
-		"lease revoke -sync -prefix shop/postgresql/", "lease search shop/postgresql/", "lease revoke -sync " + leaked[0].LeaseID,
-		"token revoke " + ofTeam,
-	} {
+	// The path in an alert leads nowhere without the namespace, and names it.
+	for _, command := range []string{"lease revoke -sync -prefix shop/postgresql/", "lease search shop/postgresql/"} {
 		c.wantFailure("leasehold "+command, "-namespace=shop,")
 	}
 	c.wantWorking("after commands in the root namespace", true, leaked...)
+
+	// The ID in a leaked response needs no namespace.
+	pasted := c.lease(ofTeam, teamMount)
+	c.run("leasehold lease revoke -sync " + pasted.LeaseID)
+	c.wantWorking("after its ID is revoked in the root namespace", false, pasted)
 
 	c.chooseNamespace(page, team)
 	wantInOrder(t, c.run(block("lease stats")), `auth/kubernetes/builds`)
