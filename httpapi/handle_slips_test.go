@@ -89,13 +89,24 @@ func TestALiftedRestrictionIsReportedThroughAFollowerForItsOwnNamespace(t *testi
 	})
 }
 
-func TestTheDeletionOfAFieldLiftsItsRestrictionAndThatOfARoleNone(t *testing.T) {
+func TestALimitIsLiftedByZeroOrADeletionAndNotByABlank(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		const role = "auth/approle/role/a"
 		r := newRigWithMounts(t, "auth/approle")
-		r.wantSteps(t, step{"auth/approle/role/a", `{"secret_id_ttl":"1h","token_max_ttl":"1h"}`, ""})
+		r.wantSteps(t, step{role, `{"secret_id_ttl":"1h","secret_id_num_uses":3,"token_max_ttl":"1h","token_num_uses":""}`, ""})
 
-		wantAdvice(t, "the field", r.root("DELETE", "auth/approle/role/a/secret-id-ttl", ""), "valid for ever")
-		wantAdvice(t, "the role", r.root("DELETE", "auth/approle/role/a", ""), "")
+		for _, name := range []string{"secret_id_ttl", "secret_id_num_uses", "token_max_ttl"} {
+			says(t, name, r.root("POST", role, `{"`+name+`":""}`), 400, "send "+name+"=0")
+		}
+		says(t, "a path of its own", r.root("POST", role+"/secret-id-ttl", `{"secret_id_ttl":" "}`), 400, "secret_id_ttl is blank")
+
+		r.wantSteps(t, step{role, `{"secret_id_num_uses":0}`, ""})
+		wantAdvice(t, "the deletion", r.root("DELETE", role+"/secret-id-ttl", ""), "")
+
+		got := r.root("GET", role, "").data()
+		if limits := fmt.Sprint(got["secret_id_ttl"], got["secret_id_num_uses"], got["token_max_ttl"]); strings.Count(limits, "3600") != 1 {
+			t.Errorf("got the limits %s, want only token_max_ttl", limits)
+		}
 	})
 }
 
@@ -115,7 +126,7 @@ func TestOnlyTheLastPolicyOfAnAssumedRoleIsARestriction(t *testing.T) {
 	})
 }
 
-func TestEveryRestrictionOfATokenRoleIsKeptOrReported(t *testing.T) {
+func TestNoRestrictionOfATokenRoleIsLiftedByABlank(t *testing.T) {
 	const path = "auth/token/roles/a"
 
 	for _, row := range httpapi.Rows() {
@@ -145,12 +156,7 @@ func TestEveryRestrictionOfATokenRoleIsKeptOrReported(t *testing.T) {
 			r := newRig(t)
 			want(t, f.Name, r.root("POST", path, string(body)), 204)
 
-			got := r.root("POST", path, `{"`+f.Name+`":""}`)
-			if f.Empty() == "" {
-				wantAdvice(t, f.Name, got, f.Warning())
-			} else {
-				says(t, f.Name, got, 400, f.Name+" is blank")
-			}
+			says(t, f.Name, r.root("POST", path, `{"`+f.Name+`":""}`), 400, f.Name+" is blank")
 		}
 	}
 }
@@ -158,12 +164,20 @@ func TestEveryRestrictionOfATokenRoleIsKeptOrReported(t *testing.T) {
 func TestTheMaximumTTLOfAMountIsARestriction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRigWithMounts(t, "mounts/database", "auth/approle")
+		var log bytes.Buffer
+		r.server = newServer(r.node, func(cfg *httpapi.Config) { cfg.Log = slog.New(slog.NewTextHandler(&log, nil)) })
+
 		for _, path := range []string{"sys/mounts/database/tune", "sys/auth/approle/tune"} {
-			r.wantSteps(t,
-				step{path, `{"max_lease_ttl":"2h"}`, ""},
-				step{path, `{"description":"another setting"}`, ""},
-				step{path, `{"max_lease_ttl":"system"}`, "max_lease_ttl was removed"},
-				step{path, `{"max_lease_ttl":"system"}`, ""})
+			// Vault's clients send the empty text for a TTL that is to stay.
+			r.wantSteps(t, step{path, `{"max_lease_ttl":"2h"}`, ""}, step{path, `{"max_lease_ttl":"","description":"a text"}`, ""})
+			if strings.Contains(log.String(), "path="+path) {
+				t.Errorf("got the log %s, want nothing about %s yet", &log, path)
+			}
+
+			r.wantSteps(t, step{path, `{"max_lease_ttl":"system"}`, ""})
+			if !strings.Contains(log.String(), "path="+path+" field=max_lease_ttl") {
+				t.Errorf("got the log %s, want the removal at %s", &log, path)
+			}
 		}
 	})
 }

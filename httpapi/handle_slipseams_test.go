@@ -21,11 +21,10 @@ func (a reply) wrapInfo(name string) string {
 func TestAdviceAloneGivesAWriteNothingToWrap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRigWithMounts(t, "auth/approle")
-		r.wantSteps(t, step{"auth/approle/role/ci", `{"secret_id_ttl":"1h"}`, ""})
 
-		got := r.root("POST", "auth/approle/role/ci", `{"secret_id_ttl":""}`, wrappedForAMinute)
+		got := r.root("POST", "auth/approle/role/ci", `{"token_policies":"unwritten"}`, wrappedForAMinute)
 
-		wantAdvice(t, "the write", got, "secret_id_ttl was removed")
+		wantAdvice(t, "the write", got, "no policy has the name")
 	})
 }
 
@@ -57,9 +56,9 @@ func TestAnAdvisedWriteIsAuditedOnceUnderTheLoweredName(t *testing.T) {
 		file := r.auditFile()
 		earlier, _ := auditLines(t, file)
 
-		wantAdvice(t, "the write", r.root("POST", "auth/approle/role/Jenkins", `{"secret_id_ttl":""}`), "secret_id_ttl was removed")
+		wantAdvice(t, "the write", r.root("POST", "auth/approle/role/Jenkins", `{"token_policies":"unwritten"}`), "no policy has the name")
 
-		// The reads that find the removal are not the caller's, and have no records.
+		// The reads that look for a removed restriction are not the caller's, and have no records.
 		lines, _ := auditLines(t, file)
 		var got []string
 		for _, l := range lines[len(earlier):] {

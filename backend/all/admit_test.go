@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-func TestNoRestrictingListOrMapIsLiftedByABlank(t *testing.T) {
+func TestOnlyATextIsLiftedByABlank(t *testing.T) {
 	list, issuer := objects(t)
 	for _, o := range list {
 		fields, _ := o.engine.Fields(backend.Write, o.path)

@@ -10,8 +10,8 @@ import (
 )
 
 // Restriction marks a field whose empty value means "no restriction". A script that fails sends such a value without anybody having chosen
-// it. So a blank is refused for a list or a map, which has a deliberate spelling: see Table.RefuseBlanks. A write that empties any other
-// field is reported.
+// it. So a blank is refused wherever there is a deliberate spelling: see Table.RefuseBlanks. A text has none, and a write that empties it
+// is reported.
 type Restriction struct {
 	// Without says who or what is admitted when the field is empty, as a clause: "tokens can now be used from any address".
 	Without string
@@ -57,8 +57,8 @@ func (t *Table) Lifted(before, after Shown) (lifted []Field) {
 	return lifted
 }
 
-// RefuseBlanks returns an error if a write would lift a restriction of the stored object by a blank in the place of a list or a map. Where
-// nothing is stored, a blank passes, because hvac sends it for lists that are not set.
+// RefuseBlanks returns an error if a write would lift a restriction of the stored object by a blank in the place of anything but a text.
+// Where nothing is stored, a blank passes, because hvac sends it for fields that are not set.
 func (t *Table) RefuseBlanks(stored Shown, params map[string]any) error {
 	in := t.Read(params)
 
@@ -84,18 +84,22 @@ func (t *Table) RefuseBlanks(stored Shown, params map[string]any) error {
 	return nil
 }
 
-// Empty returns how a list or a map without entries is spelt; "" if the field is neither.
+// Empty returns the deliberate spelling of the field's empty value; "" if it has none, as a text.
 func (f *Field) Empty() string {
 	switch f.Kind {
 	case Strings, Set, Texts, Numbers:
 		return "[]"
 	case Map, Object:
 		return "{}"
+	case Int, Duration:
+		return "0"
+	case Bool:
+		return "false"
 	}
 	return ""
 }
 
-// isBlank reports whether the value of a list or a map consists only of blank texts, as when it was made of variables that were not set.
+// isBlank reports whether a value that is no text consists only of blank texts, as when it was made of variables that were not set.
 func (f *Field) isBlank(sent any) bool {
 	switch v := sent.(type) {
 	case string:

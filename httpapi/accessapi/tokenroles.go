@@ -183,9 +183,7 @@ func (h *tokenHandlers) writeTokenRole(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	for _, text := range hints.ReportLifted(c, h.log, c.Input(), before, describeRole(&written)) {
-		c.Advise(text)
-	}
+	hints.ReportLifted(c, h.log, c.Input(), before, describeRole(&written))
 	h.adviseOnRole(c, &written)
 	return route.NoContent, nil
 }

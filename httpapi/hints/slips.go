@@ -18,7 +18,7 @@ func ReportLifted(c route.Call, log *slog.Logger, fields *field.Table, before, a
 		log.Warn("a write has removed a restriction", "request_id", c.ID(), "namespace", c.Namespace().Path, "path", c.Path(),
 			"field", f.Name, "effect", f.Restriction.Without, "by", c.Token().DisplayName)
 
-		// A list or a map can only have been emptied on purpose. An empty text may be a slip, but Terraform clears texts in that way.
+		// An empty text may be a slip, but Terraform clears texts in that way. Other fields can only have been emptied on purpose.
 		if f.Empty() == "" {
 			warnings = append(warnings, f.Warning())
 		}

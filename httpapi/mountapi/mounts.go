@@ -223,9 +223,7 @@ func (h *mountHandlers) tuneMount(c route.Call) (route.Response, error) {
 
 	var tuned *lease.Mount
 	h.state.Read(func(v *fsm.View) { tuned = v.MountOf(c.Namespace().ID, c.MountPath()) })
-	for _, text := range hints.ReportLifted(c, h.log, tuneFields, before, maxTTLOf(tuned)) {
-		c.Advise(text)
-	}
+	hints.ReportLifted(c, h.log, tuneFields, before, maxTTLOf(tuned))
 	h.adviseOnMount(c, tuned)
 	return route.NoContentOrWarnings(warnings), nil
 }
