@@ -70,10 +70,10 @@ func createToken(cmd *cobra.Command, c *client.Client, out *kit.Output, flags cr
 	request.TTL, request.ExplicitMaxTTL, request.Period = flags.ttl.Wire(), flags.explicitMaxTTL.Wire(), flags.period.Wire()
 	request.Renewable = &flags.renewable
 
-	// This goes to standard error in every format, since a script that takes the token from JSON drops the server's warnings.
+	// The server would take a list for one name, of a policy that does not exist yet.
 	for _, name := range request.Policies {
 		if strings.Contains(name, ",") {
-			fmt.Fprintf(out.Stderr, "Warning: %q is the name of one policy: for several, repeat -policy.\n", name)
+			return kit.Usagef("%q would be the name of one policy: for several, repeat -policy.", name)
 		}
 	}
 
