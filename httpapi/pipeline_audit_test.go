@@ -176,7 +176,6 @@ func TestT13_EveryCallIsAudited(t *testing.T) {
 	})
 }
 
-
 // TestAnswersWithoutALeaderAreAudited checks that the node that got the request records it.
 func TestAnswersWithoutALeaderAreAudited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

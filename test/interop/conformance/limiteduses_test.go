@@ -83,7 +83,6 @@ type limitedUses struct {
 	served []*limitedUse
 }
 
-
 func anything(*reply) string { return "" }
 
 // make creates one of the given kind through a node. It returns nil on failure.
