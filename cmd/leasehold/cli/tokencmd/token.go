@@ -2,7 +2,6 @@
 package tokencmd
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
