@@ -186,6 +186,19 @@ func TestImportNamesThePoliciesThatWouldBeRefused(t *testing.T) {
 		sys/policies/acl/fine | new`)
 }
 
+func TestImportNamesTheRolesThatWouldBeRefused(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	old.set(`GET auth/jwt/role/ci {"role_type":"jwt","user_claim":"sub","bound_audiences":["vault"]}
+		GET auth/token/roles/nomad {"disallowed_policies":["admin"]}`)
+
+	runImport(old.side, here.readOnly(), 0).says(`auth/jwt/role/ci | unsupported | admits everybody | bound_claims
+		auth/token/roles/nomad | unsupported | only disallows policies | allowed_policies_glob`)
+
+	// The secrets file can supply the deliberate spelling.
+	meant := secretsFlag(t, `{"auth/jwt/role/ci":{"bound_subject":"ci"},"auth/token/roles/nomad":{"allowed_policies_glob":"*"}}`)
+	runImport(old.side, here, 0, "-apply", meant).says("auth/jwt/role/ci | (created)\nauth/token/roles/nomad | (created)")
+}
+
 // refuse answers requests below a path with an error.
 func refuse(w http.ResponseWriter, r *http.Request, path string, status int) bool {
 	hit := strings.HasPrefix(r.URL.Path, "/v1/"+path)
@@ -402,7 +415,7 @@ func TestAnOverwriteDoesNotOpenARoleInSilence(t *testing.T) {
 	runImport(old, here.readOnly(), 0, "-overwrite").says(`auth/sso/role/claim | -overwrite fails
 		auth/sso/role/plain | then admits people of any group`)
 	runImport(old, here, 2, "-apply", "-overwrite").says(`auth/sso/role/claim | would not close the role
-		auth/sso/role/plain | now admits everybody`)
+		auth/sso/role/plain | admits people of any group`)
 	here.has("auth/sso/role/claim", `"ops"`)
 }
 

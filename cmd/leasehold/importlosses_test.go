@@ -61,8 +61,8 @@ func TestRulesWithCapitalsInANameAreLost(t *testing.T) {
 		"denies": rules("auth/userpass/users/Boss deny"),
 		"fine": rules("kv1/App read", "database/creds/App read", "auth/token/create/App update", "auth/approle/role/ci* read",
 			"auth/kubernetes/role/{{identity.entity.aliases."+oldAppRole+".metadata.role_name}} read")}
-	want := "auth/approle/role/ci | {partly\nauth/approle/role/fine | {yes\nauth/approle/role/denies | {yes\n" +
-		"sys/policies/acl/denies | capitals\n"
+	want := "auth/approle/role/ci | {partly\nauth/approle/role/fine | {yes\nauth/approle/role/denies | withheld\n" +
+		"sys/policies/acl/denies | unsupported | denies nothing\n"
 	for i, path := range []string{"auth/approle/role/MyApp/secret-id", "auth/+/role/My*", "auth/userpass/users/Ann/password",
 		"sys/policies/acl/Shop", "sys/leases/revoke-prefix/auth/userpass/login/Ann",
 		"auth/approle/role/{{identity.entity.aliases." + oldAppRole + ".metadata.app}}/secret-id"} {
@@ -72,7 +72,7 @@ func TestRulesWithCapitalsInANameAreLost(t *testing.T) {
 	old.setPolicies(policies)
 	old.set(`GET auth/approle/role/ci {"token_policies":["ci"],"bind_secret_id":true}
 		GET auth/approle/role/ci/role-id {"role_id":"ci-id"}`)
-	got := runImport(old.side, here, 0, "-apply")
+	got := runImport(old.side, here, 2, "-apply")
 	got.says(want)
 	got.warnsNotOf("fine")
 
