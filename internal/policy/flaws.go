@@ -199,12 +199,19 @@ func (s *maskedRules) grantFreely(pattern string) bool {
 var (
 	// plusInName matches a "+" that is plausibly a character of a name, as in "ann+test", "c++" and "+4930".
 	plusInName = regexp.MustCompile(`[\pL\pN]\+[\pL\pN]|[\pL\pN]\+\+|\+\pN`)
+	// wildcardDomain matches the name of a certificate such as "*.example.com", in which the "*" is meant literally.
+	wildcardDomain = regexp.MustCompile(`^\*(\.[\w-]+)+\.[a-z]{2,}$`)
 	// namePrefix matches a pattern whose first wildcard ends a segment after other text, and before further segments.
 	namePrefix = regexp.MustCompile(`^([^*+]*[^*+/])[*+]/`)
 
 	manySlashes  = regexp.MustCompile(`//+`)
 	policyByName = regexp.MustCompile(`(?s)^(sys/policies/acl/|sys/policy/)(.*)`)
+	// systemObject matches the path of a mount, an audit device or a policy with a final slash, as the lists of mounts show theirs.
+	systemObject = regexp.MustCompile(`^sys/(mounts|auth|audit|policies/acl|policy)/.+/$`)
 )
+
+// onlyLists is why a pattern with a final slash does not match the object that it names.
+const onlyLists = "a final slash matches only a list"
 
 // respellText finds what keeps a pattern from matching, whatever mounts there are. It corrects all of that, and names one cause.
 func respellText(pattern string) (found respelling) {
@@ -215,7 +222,11 @@ func respellText(pattern string) (found respelling) {
 		}
 	}
 
+	correct(strings.TrimSpace(pattern), "white space at its ends is part of the path")
 	correct(manySlashes.ReplaceAllString(pattern, "/"), "no path has two slashes in a row")
+	if systemObject.MatchString(pattern) {
+		correct(strings.TrimSuffix(pattern, "/"), onlyLists)
+	}
 	if parts := policyByName.FindStringSubmatch(pattern); parts != nil {
 		correct(parts[1]+strings.ToLower(parts[2]), "the names of policies are in lower case")
 	}
@@ -235,7 +246,7 @@ func withWholeWildcards(pattern, wildcard string) string {
 	segments := strings.Split(body, "/")
 	for i, segment := range segments {
 		at := strings.Index(segment, wildcard)
-		isName := wildcard == "+" && plusInName.MatchString(segment)
+		isName := wildcardDomain.MatchString(segment) || (wildcard == "+" && plusInName.MatchString(segment))
 		switch {
 		case at < 0 || segment == "+" || isName:
 		// The closing "*" cannot follow a "+", so it moves forward instead.
@@ -275,6 +286,8 @@ func respellAt(pattern string, placeOf func(path string) Place) respelling {
 		why, inMount = "the secrets of "+prefix+" are below data/, and their lists below metadata/", "data/"+inMount
 	case versioned && strings.HasPrefix(inMount, "data/") && strings.HasSuffix(inMount, "/"):
 		why = "it matches only the folder, and none of its secrets"
+	case namesObjectAsFolder(inMount, place.Routes):
+		return respelling{why: onlyLists, meant: strings.TrimSuffix(pattern, "/"), place: place}
 	default:
 		return respelling{}
 	}
@@ -283,6 +296,16 @@ func respellAt(pattern string, placeOf func(path string) Place) respelling {
 		inMount += "*"
 	}
 	return respelling{why: why, meant: prefix + inMount, place: place}
+}
+
+// namesObjectAsFolder reports whether a pattern within a mount is that of a role, a user or the like, with a final slash. Only the routes
+// that end in "{path}" have folders.
+func namesObjectAsFolder(pattern string, routes []string) bool {
+	return slices.ContainsFunc(routes, func(route string) bool {
+		folder, placeholder, _ := strings.Cut(route, "/{")
+		name, inFolder := strings.CutPrefix(pattern, folder+"/")
+		return strings.HasSuffix(placeholder, "name}") && inFolder && strings.HasSuffix(name, "/") && strings.Count(name, "/") == 1
+	})
 }
 
 // beginsLikeARoute reports whether the first segment of a pattern within a mount of versioned secrets fits one of the routes.
