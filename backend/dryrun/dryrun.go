@@ -45,10 +45,14 @@ func Check(ctx context.Context, mount lease.Mount, writes ...backend.Request) er
 			w.Path = spec.NormalizePath(w.Path)
 		}
 
-		_, err := spec.Handle(ctx, &backend.Request{
+		req := &backend.Request{
 			Mount: &mount, Operation: backend.Write, Path: w.Path, Params: w.Params, Store: store, Now: lease.At(time.Now()),
 			Random: rand.Reader,
-		})
+		}
+		err := spec.Admit(ctx, req)
+		if err == nil {
+			_, err = spec.Handle(ctx, req)
+		}
 		if err == nil {
 			continue
 		}

@@ -55,6 +55,21 @@ func optionsOf(m *mount) map[string]string {
 	return options
 }
 
+// dropIdleOptions removes the options that this server refuses because they have no effect. They have none at the old server either, so
+// they are no reason to leave a mount behind with all its contents.
+func dropIdleOptions(m *mount, options map[string]string) {
+	if m.spec == nil {
+		return
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(options)) {
+		if m.spec.RefuseIdleOptions(map[string]string{name: options[name], "version": options["version"]}) != nil {
+			m.item.warn("the option %s is not copied, because it has no effect", name)
+			delete(options, name)
+		}
+	}
+}
+
 // cappedLockout returns the nearest value that a lockout option can have here, and warns if that is a lower one. Vault has no limits, and a
 // very long time is its only way to say "until someone unlocks". That is no reason to refuse the mount with all its users.
 func cappedLockout(item *Item, option string, value int) int {

@@ -278,6 +278,7 @@ func (p *Plan) compareMount(ctx context.Context, m *mount, route string, here va
 			return
 		}
 	}
+	dropIdleOptions(m, options)
 
 	have, _ := known(table, settingsHere)
 	if p.from.leasehold {

@@ -95,7 +95,7 @@ func empty(value any) bool {
 
 // descriptive are fields that describe an object or its state at the old server. They are not settings.
 var descriptive = []string{"name", "type", "id", "uuid", "path", "status", "version", "modified", "rules", "serials", "backend",
-	"last_vault_rotation", "next_vault_rotation", "last_rotation", "next_rotation", "overlap_ends", "token_reviewer_jwt_set"}
+	"last_vault_rotation", "next_vault_rotation", "last_rotation", "next_rotation", "overlap_ends", "token_reviewer_jwt_set", "counter"}
 
 // harmless are settings that may be left behind, with a warning, if this server does not know them: they restrict no caller.
 var harmless = []string{"cas_required", "plugin_version", "verbose_oidc_logging", "ocsp_cache_size", "ocsp_max_retries", "role_cache_size",
