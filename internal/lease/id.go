@@ -10,9 +10,10 @@ import (
 // These describe a lease ID.
 const (
 	// MaxIDLen is the limit in bytes. It is part of the checks against manipulated paths (T15).
-	MaxIDLen     = 512
-	RandomLen    = 24  // base62 characters at the end of a secret's lease ID
-	namespaceSep = "." // separates the random part from the ID of the namespace
+	MaxIDLen       = 512
+	RandomLen      = 24  // base62 characters at the end of a secret's lease ID
+	NamespaceIDLen = 6   // base62 characters in the ID of a namespace
+	namespaceSep   = "." // separates the random part from the ID of the namespace
 )
 
 // NewID joins the parts of a lease ID: the path (with the mount, without a slash at its end), the random part, and the
@@ -45,8 +46,13 @@ func CheckID(id string) error {
 	if CheckPath(id) != nil {
 		return errors.New("a lease ID has only letters, digits, ._:@=+- and single slashes between them, and no quotes or spaces")
 	}
-	if _, endsAsID := NamespaceOfID(id); !endsAsID || !strings.Contains(id, "/") {
+
+	namespace, endsAsID := NamespaceOfID(id)
+	if !endsAsID || !strings.Contains(id, "/") {
 		return fmt.Errorf("a lease ID is the path that issued the lease, a slash, and at least %d letters and digits", RandomLen)
+	}
+	if !strings.HasSuffix(id, RandomPart(id)) && len(namespace) != NamespaceIDLen {
+		return fmt.Errorf("a dot at the end of a lease ID is followed by the %d letters and digits of its namespace", NamespaceIDLen)
 	}
 	return nil
 }

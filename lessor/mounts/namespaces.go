@@ -14,8 +14,6 @@ import (
 
 // These are the limits of namespaces.
 const (
-	// namespaceIDLen is the length of the random ID at the end of a namespace's lease IDs.
-	namespaceIDLen = 6
 	// maxNamespacePath is the longest path of a namespace with all of its parents, in bytes.
 	maxNamespacePath = 256
 )
@@ -92,7 +90,7 @@ func (n *Namespaces) Put(ctx context.Context, parent, name string, metadata map[
 	}
 
 	// A new namespace gets its token mount with the same command.
-	id, err := n.replica.RandomText(namespaceIDLen)
+	id, err := n.replica.RandomText(lease.NamespaceIDLen)
 	if err != nil {
 		return nil, err
 	}
