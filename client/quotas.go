@@ -12,9 +12,9 @@ type LeaseQuota struct {
 	Type string `json:"type,omitempty"` // "lease-count"; only in responses
 	Name string `json:"name,omitempty"` // only in responses
 
-	Path        string `json:"path"`        // the scope: "" is the whole cluster; else a namespace, a mount or a path below it
-	Role        string `json:"role"`        // limits the quota to logins with this role; Path is then the auth method
-	Inheritable bool   `json:"inheritable"` // the quota also applies to the namespaces below; false is sent too
+	Path        string `json:"path"`                  // the scope: "" is the whole cluster; else a namespace, a mount or a path below it
+	Role        string `json:"role"`                  // limits the quota to logins with this role; Path is then the auth method
+	Inheritable *bool  `json:"inheritable,omitempty"` // whether it also applies to the namespaces below; nil: yes for a new one
 
 	MaxLeases int `json:"max_leases"`
 
@@ -29,9 +29,9 @@ type RateQuota struct {
 	Type string `json:"type,omitempty"` // "rate-limit"; only in responses
 	Name string `json:"name,omitempty"` // only in responses
 
-	Path        string `json:"path"`        // the scope, as in LeaseQuota; with a "*" at the end it is a prefix
-	Role        string `json:"role"`        // limits the quota to logins with this role; Path is then the auth method
-	Inheritable bool   `json:"inheritable"` // the quota also applies to the namespaces below; false is sent too
+	Path        string `json:"path"`                  // the scope, as in LeaseQuota; with a "*" at the end it is a prefix
+	Role        string `json:"role"`                  // limits the quota to logins with this role; Path is then the auth method
+	Inheritable *bool  `json:"inheritable,omitempty"` // whether it also applies to the namespaces below; nil: yes for a new one
 
 	Rate          float64 `json:"rate"`           // requests in each interval
 	Interval      int64   `json:"interval"`       // the length of an interval; 0 in a request means one second

@@ -70,7 +70,7 @@ func (h *quotaHandlers) removeQuota(kind fsm.QuotaKind) func(route.Call) (route.
 
 // describeLeaseQuota returns a quota as responses show it. used is the number of leases that it counts.
 func describeLeaseQuota(v *fsm.View, q *fsm.Quota, used int) client.LeaseQuota {
-	return client.LeaseQuota{Type: "lease-count", Name: q.Name, Path: quotas.Path(v, q), Role: q.Role, Inheritable: q.Inheritable,
+	return client.LeaseQuota{Type: "lease-count", Name: q.Name, Path: quotas.Path(v, q), Role: q.Role, Inheritable: new(q.Inheritable),
 		MaxLeases: q.MaxLeases, IncludeSecrets: q.IncludeSecrets, Counter: used}
 }
 
@@ -99,7 +99,7 @@ func (h *quotaHandlers) writeLeaseQuota(c route.Call) (route.Response, error) {
 
 		// A quota without a role does not keep a stored include_secrets, so that a write can remove the role without also sending this
 		// field.
-		if in.Raw("include_secrets") != nil || q.Role == "" {
+		if chosen(in, "include_secrets") || q.Role == "" {
 			q.IncludeSecrets = in.Bool("include_secrets", false)
 		}
 
@@ -125,10 +125,13 @@ func readQuotaScope(in *field.Reader, q *fsm.Quota, scope *quotas.Scope) {
 	if in.Raw("role") != nil {
 		q.Role = in.String("role")
 	}
-	if in.Raw("inheritable") != nil {
+	if chosen(in, "inheritable") {
 		scope.Inheritable = new(in.Bool("inheritable", false))
 	}
 }
+
+// chosen reports whether a flag was sent with a value. A blank would read as false, and let a team leave its quota.
+func chosen(in *field.Reader, name string) bool { return in.Raw(name) != nil && in.Raw(name) != "" }
 
 // alreadyFull returns a warning if the lease quota that was just written has reached its limit.
 func (h *quotaHandlers) alreadyFull(c route.Call) (warnings []string) {
