@@ -231,6 +231,10 @@ type JobList struct {
 	Jobs []Job `json:"jobs"`
 }
 
+// TypedBlanksHeader is a request header. With "true" it says that the empty texts of a write were typed by a person or a script, and not
+// filled in by a library. The server then refuses one for a TTL or a restriction even where nothing is stored yet.
+const TypedBlanksHeader = "X-Leasehold-Typed-Blanks"
+
 // Response headers.
 const (
 	WarningHeader   = "X-Leasehold-Warning"    // a warning, as in a response that has no body for it

@@ -265,7 +265,8 @@ func (q *request) identify() {
 		// Later steps trust these headers, so a client must not be able to set them. headerGuessedToken stays for the sake of its hint,
 		// which may come from the leader.
 		for name := range h {
-			if strings.HasPrefix(name, internalPrefix) && name != headerConsistency && name != headerGuessedToken {
+			isPublic := name == headerConsistency || name == client.TypedBlanksHeader
+			if strings.HasPrefix(name, internalPrefix) && !isPublic && name != headerGuessedToken {
 				delete(h, name)
 			}
 		}
@@ -291,7 +292,10 @@ func (p *pipeline) receive(c *call) error {
 	if err := p.intake.run(c); err != nil {
 		return err
 	}
-	return p.arrival.run(c)
+
+	// A call that fails before its body is known must be counted too.
+	err := p.arrival.run(c)
+	return cmp.Or(p.limits.admitWithBody(c), err)
 }
 
 // decide runs the steps that depend on the state. If they admit the request, it writes its audit record.

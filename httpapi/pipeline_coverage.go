@@ -1,9 +1,11 @@
 package httpapi
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/hints"
@@ -84,7 +86,7 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) error {
 	switch other := p.locate.misdirection(c); {
 	case other == nil:
 		p.explainUnsearched(c)
-		p.explainUnknownMount(c)
+		p.explainMissedPrefix(c)
 	case err != nil:
 		// For an error, hintOf sets the same headers, together with the hint.
 	case c.needsLeader():
@@ -95,19 +97,51 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) error {
 	return err
 }
 
-// explainUnknownMount tells the caller that the revocation of a prefix has missed, if the prefix belongs to no mount. The call succeeds
+// explainMissedPrefix tells the caller that the revocation of a prefix has missed, if the prefix can have no leases. The call succeeds
 // all the same, because Vault's clients revoke the prefixes of mounts that they have disabled.
-func (p *pipeline) explainUnknownMount(c *call) {
+func (p *pipeline) explainMissedPrefix(c *call) {
 	of := c.handler.coverage.criteria
 	if of == nil || of.Prefix == "" || !c.handler.coverage.foundNone || !c.needsLeader() || c.subject() != 0 {
 		return
 	}
 
 	var known bool
-	p.state.Read(func(v *fsm.View) { known = relativeName{text: of.Prefix}.meetsMount(v, c.ns.ID) })
+	var mount *lease.Mount
+	p.state.Read(func(v *fsm.View) {
+		known, mount = relativeName{text: of.Prefix}.meetsMount(v, c.ns.ID), v.MountOf(c.ns.ID, of.Prefix)
+	})
+
 	if !known {
 		c.w.Header().Set(client.MissedHeader, "nothing was revoked: the prefix belongs to no secrets engine or auth method of this namespace")
+	} else if mount != nil {
+		if meant := leasePathInstead(c.engines.Routes(mount), strings.TrimPrefix(of.Prefix, mount.Path)); meant != "" {
+			c.w.Header().Set(client.MissedHeader, "nothing was revoked: that path has settings, and leases are below "+mount.Path+meant)
+		}
 	}
+}
+
+// leasePathInstead returns the first segment of the routes that create leases, if a prefix within their mount begins like another route,
+// such as that of the roles. Otherwise it returns "".
+func leasePathInstead(routes []backend.Route, prefix string) (meant string) {
+	first, _, _ := strings.Cut(prefix, "/")
+
+	var isOtherRoute bool
+	for _, r := range routes {
+		segment, _, _ := strings.Cut(r.Path, "/")
+		switch creates := r.Class == backend.Issue || r.Class == backend.Login; {
+		case creates && (segment == first || strings.HasPrefix(segment, "{")):
+			return ""
+		case creates:
+			meant = cmp.Or(meant, segment)
+		case segment == first:
+			isOtherRoute = true
+		}
+	}
+
+	if !isOtherRoute {
+		return ""
+	}
+	return meant
 }
 
 // explainUnsearched tells a caller that the namespaces below were not searched, if it might take the result for that of all.

@@ -29,7 +29,7 @@ func TestSyncCountsInTheQuery(t *testing.T) {
 			{"sync=1", `{"sync":true}`, 400, false},
 			{"sync=true", `{"sync":null}`, 400, false},
 			{"sync=false", "", 202, false},
-			{"sync=false", `{"sync":true}`, 400, true},
+			{"sync=false", `{"sync":true}`, 400, false},
 			{"sync=true", `{"sync":false}`, 202, true},
 			{"sync=maybe", "", 202, true},
 			{"sync", "", 202, true},

@@ -163,6 +163,8 @@ func (l *rateLimiter) admitWithBody(c *call) error {
 	if !c.rate.countsLater {
 		return nil
 	}
+
+	c.rate.countsLater = false
 	if c.route.Class != backend.Login {
 		return l.take(c, l.rules(), "")
 	}

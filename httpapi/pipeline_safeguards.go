@@ -91,7 +91,8 @@ func (c *call) refuseIdleCriteria() error {
 
 	for _, params := range [...]map[string]any{c.params, formParams(c.query)} {
 		for _, f := range c.route.Refuses.Fields() {
-			if value, sent := params[f.Name]; sent && (f.Name != "prefix" || !c.coversCaptured(value)) {
+			isPrefix := strings.HasSuffix(f.Name, "prefix")
+			if value, sent := params[f.Name]; sent && (!isPrefix || !c.coversCaptured(value)) {
 				return lease.Invalidf("nothing was revoked: the parameter %s does not narrow the prefix in the path: "+
 					"leave it out, or use sys/leases/revoke-search", f.Name)
 			}

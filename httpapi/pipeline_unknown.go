@@ -1,11 +1,14 @@
 package httpapi
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/hints"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -42,7 +45,31 @@ func (c *call) refuseExtras() error {
 		}
 		return refusal
 	}
-	return c.refuseIgnoredQuery(fields)
+
+	if c.item == nil && c.r.Header.Get(client.TypedBlanksHeader) == "true" {
+		if err := fields.RefuseTypedBlanks(c.params); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(c.refuseOtherName(), c.refuseIgnoredQuery(fields))
+}
+
+// refuseOtherName refuses a write to a mount whose body names another object than its path. Outside of mounts, reads return the name, so it
+// passes: an object can then be copied by writing what was read.
+func (c *call) refuseOtherName() error {
+	if c.mount == nil {
+		return nil
+	}
+
+	fields, inPath := (*reading)(c).table()
+	for name, value := range c.params {
+		f := fields.Find(name)
+		if text, _ := value.(string); f != nil && f.InPath && text != "" && !strings.EqualFold(strings.Trim(text, "/"), inPath) {
+			return lease.Invalidf("nothing was done: %s is %q, but the path names %q: correct the path, or leave %[1]s out",
+				name, field.ShownName(text), inPath)
+		}
+	}
+	return nil
 }
 
 // refuseIgnoredQuery refuses a write with a parameter in a query that it does not read.
@@ -59,7 +86,8 @@ func (c *call) refuseIgnoredQuery(fields *field.Table) error {
 	for _, name := range slices.Sorted(maps.Keys(sent)) {
 		// A revocation goes on without its sync: see addSync.
 		isSync := name == "sync" && fields.Find(name) != nil
-		if !isSync && !fields.Ignores(name, sent[name]) && !c.usesQuery(fields, name, sent[name]) {
+		harmless := fields.Ignores(name, sent[name]) && !field.IsCondition(name, sent[name])
+		if !isSync && !harmless && !c.usesQuery(fields, name, sent[name]) {
 			return lease.Invalidf("nothing was done: %q is in the query, but a write takes its parameters from the body",
 				field.ShownName(name))
 		}

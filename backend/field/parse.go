@@ -218,8 +218,8 @@ func ParseString(v any) (string, error) {
 	return "", unconvertible("string", v)
 }
 
-// ParseStrings reads a list of texts, or one text with commas as separators. White space around entries is removed, and empty
-// entries are dropped.
+// ParseStrings reads a list of texts, its JSON as a text, or one text with commas as separators. White space around entries is removed, and
+// empty entries are dropped.
 func ParseStrings(v any) ([]string, error) {
 	var raw []any
 	switch v := v.(type) {
@@ -234,7 +234,13 @@ func ParseStrings(v any) ([]string, error) {
 		if err != nil {
 			return nil, unconvertible("[]string", v)
 		}
-		for _, part := range strings.Split(s, ",") {
+
+		// The command line sends only texts, so that is how a JSON list arrives from it. Split at its commas, it would match nothing.
+		var parts []string
+		if !strings.HasPrefix(s, "[") || json.Unmarshal([]byte(s), &parts) != nil || slices.Contains(parts, "") {
+			parts = strings.Split(s, ",")
+		}
+		for _, part := range parts {
 			raw = append(raw, part)
 		}
 	}

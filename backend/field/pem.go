@@ -42,7 +42,7 @@ func (t *Table) RefuseLostPEM(stored Shown, params map[string]any) error {
 
 		isReplaced := slices.ContainsFunc(t.Names(f.Name), in.Has)
 		if lost := f.lostPEM(t.shownValue(stored, &f)); lost != "" && !isReplaced {
-			return lease.Unsafef("%s must be sent again, because of its stored value %s", f.Name, lost)
+			return lease.Unsafef("%s must be sent again, because its stored value is faulty: %s", f.Name, lost)
 		}
 	}
 	return nil

@@ -84,6 +84,20 @@ func (t *Table) RefuseBlanks(stored Shown, params map[string]any) error {
 	return nil
 }
 
+// RefuseTypedBlanks is RefuseBlanks for a caller that sends a blank only where its user has typed one. That is a slip for a new object too,
+// and for any duration, which would fall back to a default that may be far longer.
+func (t *Table) RefuseTypedBlanks(params map[string]any) error {
+	in := t.Read(params)
+	for _, f := range t.Fields() {
+		if (f.Restriction != nil || f.Kind == Duration) && f.isBlank(in.Raw(f.Name)) {
+			name, _ := in.SentAs(f.Name)
+			return lease.Invalidf("nothing was done: %[1]s is blank, as from a variable that is not set: "+
+				"give it a value, leave it out, or send %[1]s=%[2]s for none", name, f.Empty())
+		}
+	}
+	return nil
+}
+
 // Empty returns the deliberate spelling of the field's empty value; "" if it has none, as a text.
 func (f *Field) Empty() string {
 	switch f.Kind {
@@ -91,7 +105,7 @@ func (f *Field) Empty() string {
 		return "[]"
 	case Map, Object:
 		return "{}"
-	case Int, Duration:
+	case Int, Duration, Leeway:
 		return "0"
 	case Bool:
 		return "false"
@@ -128,8 +142,8 @@ func (t *Table) isSet(shown Shown, f *Field) bool {
 
 	// Some reads show a duration as a text, such as "0s".
 	text, isText := value.(string)
-	if isText && f.Kind == Duration {
-		d, _ := ParseDuration(text)
+	if isText && (f.Kind == Duration || f.Kind == Leeway) {
+		d, _ := ParseLeeway(text)
 		return d != 0
 	}
 	return !isEmpty(value) && (!isText || text != f.Restriction.Unset)

@@ -101,11 +101,6 @@ func (f *Field) Value(v any) (any, error) {
 		v = f.Normal(s)
 	}
 
-	// The command line sends only texts, and a blank one does not clear a restriction.
-	if f.Restriction != nil && f.Empty() == "[]" && v == "[]" {
-		v = nil
-	}
-
 	if v == nil && f.Null != nil {
 		if f.Null == Unchanged {
 			return nil, nil

@@ -37,12 +37,12 @@ func (t *Table) Ignores(name string, value any) bool {
 	if slices.Contains(alwaysHarmless, name) || (t != nil && slices.Contains(t.harmless, name)) {
 		return true
 	}
+	return !HasValue(value) && !IsCondition(name, value)
+}
 
-	// As a version for check-and-set, 0 is a condition: nothing must exist yet.
-	if name == "cas" || strings.HasSuffix(name, "_cas") {
-		return value == nil || value == ""
-	}
-	return !HasValue(value)
+// IsCondition reports whether a parameter is a version for check-and-set. There even 0 has a meaning: nothing must exist yet.
+func IsCondition(name string, value any) bool {
+	return (name == "cas" || strings.HasSuffix(name, "_cas")) && value != nil && value != ""
 }
 
 // HasValue reports whether a parameter is anything but empty, zero or false. Clients that send whole structures use those for what their

@@ -97,12 +97,15 @@ func (h *tokenHandlers) tokenRequest(c route.Call) (tokens.Request, error) {
 	}
 
 	// A token for which no policy is named gets those of its creator. Clients that mean this send no list, null or an empty list.
-	sent := in.Raw("policies")
-	if sent == "" {
-		sent = []string{""}
+	// A blank under a likely other name counts too: it has passed as an unknown parameter without a value.
+	for _, name := range []string{"policies", "policy", "token_policies"} {
+		sent := c.Params()[name]
+		if sent == "" {
+			sent = []string{""}
+		}
+		tokenparams.RefuseBlankPolicy(in, name, sent)
 	}
-	tokenparams.RefuseBlankPolicy(in, "policies", sent)
-	req.EmptyPolicies = sent != nil && len(req.Policies) == 0
+	req.EmptyPolicies = in.Raw("policies") != nil && len(req.Policies) == 0
 
 	// Old clients call the TTL "lease".
 	old := in.Duration("lease")

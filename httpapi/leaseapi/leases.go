@@ -48,6 +48,9 @@ var (
 	// The client node-vault repeats the prefix as path_prefix.
 	prefixFields = field.NewTable(param.InPath("prefix", "The prefix of the lease IDs."), syncField, param.Preview).Harmless("path_prefix")
 	prefixOnly   = field.NewTable(param.InPath("prefix", "The prefix of the lease IDs."), param.Preview).Harmless("path_prefix", "sync")
+
+	// narrowing has the parameters that would seem to narrow the revocation of a prefix.
+	narrowing = searchFields.With(param.Text("path_prefix", "The prefix of the lease IDs."))
 )
 
 // lookupLease serves sys/leases/lookup.

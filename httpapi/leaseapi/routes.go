@@ -38,12 +38,12 @@ func (h *leaseHandlers) routes() []route.Row {
 		{Path: "sys/leases/revoke-prefix/{prefix}", Operation: route.Write, Access: route.Sudo, Where: route.OnLeader,
 			Finish: route.Finished, Input: prefixFields, Body: client.LeaseRequest{}, Output: client.RevocationPreview{},
 			Statuses: route.QueuedOrPreview,
-			Serve:    h.revokePrefix, Preview: capturedPrefix, Refuses: searchFields, Slow: true, SlowIfSync: true, Vault204: true,
+			Serve:    h.revokePrefix, Preview: capturedPrefix, Refuses: narrowing, Slow: true, SlowIfSync: true, Vault204: true,
 			Help: "Revokes all leases below a prefix: sync (wait until their credentials are destroyed)."},
 		{Path: "sys/leases/revoke-force/{prefix}", Operation: route.Write, Access: route.Sudo, Where: route.OnLeader,
 			Finish: route.Finished, Input: prefixOnly, Output: client.RevocationPreview{}, Statuses: route.DoneOrPreview,
 			Serve:   h.revokeForce,
-			Preview: capturedPrefix, Refuses: searchFields, Slow: true,
+			Preview: capturedPrefix, Refuses: narrowing, Slow: true,
 			Help: "Revokes all leases below a prefix, even if their credentials cannot be destroyed."},
 	}
 

@@ -33,12 +33,15 @@ func (h *engineHandlers) handleMount(c route.Call) (route.Response, error) {
 	req.MayList = func(path string) bool { return c.MayUse(c.Mount().Path+path, policy.List) }
 	req.BeforeOpening = c.BeforeDecoding
 
-	before := h.shownIfRestricted(c)
+	before, missed := h.shownIfRestricted(c), h.deletesNothing(c)
 	result, err := h.engines.Handle(c.Context(), req)
 	if err != nil {
 		return route.Response{}, err
 	}
 
+	if missed {
+		c.Header().Set(client.MissedHeader, "nothing was deleted: there is nothing of that name")
+	}
 	result = result.WithAdvice(h.adviceOnSlips(c, before))
 	h.adviseOnPolicies(c)
 

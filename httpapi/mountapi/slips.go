@@ -1,6 +1,8 @@
 package mountapi
 
 import (
+	"slices"
+
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/httpapi/hints"
@@ -27,6 +29,22 @@ func (h *engineHandlers) shownIfRestricted(c route.Call) field.Shown {
 		return nil
 	}
 	return shown.Data
+}
+
+// deletesNothing reports whether a call is about to delete a role, a user or the like that does not exist, so that the one which was meant
+// stays. The values of kv are not checked, because that would decrypt each one that is deleted.
+func (h *engineHandlers) deletesNothing(c route.Call) bool {
+	if c.Operation() != route.OpDelete {
+		return false
+	}
+
+	fields, _ := h.engines.Fields(c.Mount(), backend.Delete, c.PathInMount())
+	if !slices.ContainsFunc(fields.Fields(), func(f field.Field) bool { return f.InPath && f.Name != "path" }) {
+		return false
+	}
+
+	shown, err := h.engines.Handle(c.Context(), c.ReadOfObject())
+	return shown == nil && err == nil
 }
 
 // adviceOnSlips returns the advice for a call to a mount that has succeeded. before is the result of shownIfRestricted before that call.

@@ -18,6 +18,8 @@ func CheckBearer(bearer string) error {
 	switch {
 	case strings.Trim(bearer, quotes) != bearer:
 		return errors.New("this is no token: send it without quotes")
+	case bearer == "null" || bearer == "None" || bearer == "undefined":
+		return errors.New("this is no token, but what a script prints for a field that is missing")
 	case CheckRootSecret(bearer) == nil:
 		return nil
 	case strings.HasPrefix(bearer, bearerPrefix):

@@ -196,7 +196,7 @@ var allowedImports = map[string][]string{
 	"cmd/leasehold/cli/kit": {"client", "internal/lease/charset", "internal/lease/spelling", "internal/textfile",
 		"cmd/leasehold/cli/terminal"},
 	"cmd/leasehold/cli/kvcmd":    commandImports(),
-	"cmd/leasehold/cli/leasecmd": commandImports("cmd/leasehold/cli/revocation", "internal/leasetable"),
+	"cmd/leasehold/cli/leasecmd": commandImports("cmd/leasehold/cli/revocation", "internal/lease", "internal/leasetable"),
 	"cmd/leasehold/cli/login":    commandImports(),
 	"cmd/leasehold/cli/operatorcmd": commandImports("cmd/leasehold/cli/revocation", "internal/seal", "internal/backup",
 		"internal/keysource", "internal/keystore", "internal/dial", "internal/diagnose"),
@@ -207,7 +207,7 @@ var allowedImports = map[string][]string{
 	"cmd/leasehold/cli/shellcmd":  commandImports("cmd/leasehold/cli/login"),
 	"cmd/leasehold/cli/supervise": {"cmd/leasehold/cli/terminal"},
 	"cmd/leasehold/cli/terminal":  {},
-	"cmd/leasehold/cli/tokencmd":  commandImports("cmd/leasehold/cli/revocation"),
+	"cmd/leasehold/cli/tokencmd":  commandImports("cmd/leasehold/cli/revocation", "internal/lease"),
 	"cmd/leasehold/clustercmd":    {"client", "internal", "server", "cluster/gossip", "cmd/leasehold/cli/kit"},
 	"cmd/leasehold/importer":      {"internal/lease", "client", "internal/policy", "backend"},
 

@@ -18,7 +18,7 @@ func (r *role) Defect() *backend.Defect {
 		return &backend.Defect{
 			What: "admits everybody who can get a token from the issuer, whatever its audience",
 			Remedy: "say who may log in with bound_subject, bound_claims, group_policies or token_bound_cidrs; " +
-				`for everybody, write bound_claims_type=glob and bound_claims={"sub":"*"}`,
+				`for everybody, write bound_claims_type=glob and bound_claims='{"sub":"*"}'`,
 		}
 
 	case r.Type != typeOIDC && r.MaxAge > 0:

@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/tokenparams"
@@ -67,6 +68,9 @@ func checkList(in *field.Reader, name string, list []string) {
 	for _, text := range list {
 		if len(text) > maxName || field.CheckText(text) != nil {
 			in.Failf("%s: %q is not a valid Kubernetes name", name, field.CleanText(text))
+		}
+		if in.Has(name) && strings.Contains(text, " ") {
+			in.Failf("%s: no name has a space, as in %q: separate names with commas", name, field.CleanText(text))
 		}
 	}
 }

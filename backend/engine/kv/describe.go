@@ -19,7 +19,7 @@ const (
 )
 
 var (
-	deleteAfterField = field.Field{Name: "delete_version_after", Kind: field.Duration, ShownAs: field.Text,
+	deleteAfterField = field.Field{Name: "delete_version_after", Kind: field.Duration, ShownAs: field.Text, Restriction: versionsAge,
 		Help: "How long versions are kept; 0: as set for the mount."}
 	metadataFields = field.NewTable(secretPath, maxVersionsField, casRequiredField, deleteAfterField, customField).
 			Harmless(onlyShown...).Named("KvMetadata")

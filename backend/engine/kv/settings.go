@@ -20,13 +20,19 @@ type settings struct {
 }
 
 var configFields = field.NewTable(maxVersionsField, casRequiredField,
-	field.Field{Name: "delete_version_after", Kind: field.Leeway, ShownAs: field.Text,
+	field.Field{Name: "delete_version_after", Kind: field.Leeway, ShownAs: field.Text, Restriction: versionsAge,
 		Help: "How long versions are kept; 0: not set, negative: forever, whatever the settings of secrets."}).Named("KvConfig")
 
 var (
-	maxVersionsField = field.Field{Name: "max_versions", Kind: field.Int, Help: "How many versions are kept; 0: not set."}
+	versionsAge = field.Restricts("this setting no longer decides how long versions are kept")
+
+	maxVersionsField = field.Field{
+		Name: "max_versions", Kind: field.Int, Help: "How many versions are kept; 0: not set.",
+		Restriction: field.Restricts("the default number of versions is now kept"),
+	}
 	casRequiredField = field.Field{
 		Name: "cas_required", Kind: field.Bool, Help: "Whether each write must name the version that it replaces.",
+		Restriction: field.Restricts("a write may now replace a version without naming it"),
 	}
 )
 

@@ -215,8 +215,8 @@ shows the number of leases and asks first, unless -yes is given.`,
 
 		// The server responds without an error, and without a job or a status, if the namespace does not exist.
 		case ended.Job() == "" && ended.WrapInfo == nil && ended.Data["status"] == nil:
-			fmt.Fprintln(out.Stderr, "Requested namespace does not exist")
-			return nil
+			missed := kit.Missed("nothing was deleted: the namespace does not exist", `"leasehold namespace list"`)
+			return kit.Failed(missed, "deleting namespace")
 
 		case wait && ended.Job() != "":
 			job, err := revocation.WaitForJob(cmd.Context(), c, out, ended.Job())

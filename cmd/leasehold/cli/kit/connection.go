@@ -146,6 +146,11 @@ func (conn *Connection) AtPath(want Args, do func(cmd *cobra.Command, c *client.
 	return conn.WithArg(want, func(cmd *cobra.Command, c *client.Client, path string) error { return do(cmd, c, CleanPath(path)) })
 }
 
+// AddHeader makes the connection's later clients send a header, as -header does.
+func (conn *Connection) AddHeader(name, value string) {
+	conn.flags.header = append(conn.flags.header, name+"="+value)
+}
+
 // ClientOf makes a client from config, and lets the connection see the headers of its responses. If config is invalid, the error says
 // whether the address or another setting is the cause.
 func (conn *Connection) ClientOf(config client.Config) (*client.Client, error) {

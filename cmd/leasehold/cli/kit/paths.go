@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/client"
 )
@@ -68,6 +69,16 @@ func ListPath(ctx context.Context, c *client.Client, out *Output, path string, p
 	}
 	out.Warn(list.Warnings)
 	return out.Keys(list.Data.Keys, "Keys")
+}
+
+// RefuseFolder returns an error if the path of a deletion, which is the first argument, ends in a slash. Without it the path names a secret
+// of its own, which would be lost while the folder stays.
+func RefuseFolder(args []string) error {
+	if len(args) > 0 && strings.HasSuffix(strings.TrimSpace(args[0]), "/") {
+		return Usagef("%s ends in a slash, so nothing was done: a folder cannot be deleted, only each name in it.\n"+
+			"If you mean what has the folder's own name, leave the slash out.", Quote(args[0]))
+	}
+	return nil
 }
 
 // DeletePath sends DELETE for a path and prints the response.

@@ -3,6 +3,7 @@ package pathcmd
 
 import (
 	"github.com/spf13/cobra"
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/client"
@@ -81,6 +82,13 @@ as KEY=-. Give a whole JSON object as @FILE or as - (standard input).`,
 
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "write without data")
 
+	// Only the server knows for which fields a blank is a slip.
+	cmd.PreRun = func(_ *cobra.Command, args []string) {
+		if slices.ContainsFunc(args, isBlankPair) {
+			conn.AddHeader(client.TypedBlanksHeader, "true")
+		}
+	}
+
 	cmd.RunE = conn.WithArgs(pathAndData, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		if len(args) == 1 && !force {
 			return kit.Usagef("Must supply data or use -force.")
@@ -101,6 +109,12 @@ as KEY=-. Give a whole JSON object as @FILE or as - (standard input).`,
 		return kit.WritePath(cmd.Context(), c, out, path, body)
 	})
 	return out.FieldFlag(cmd)
+}
+
+// isBlankPair reports whether an argument has the form KEY=, as with a variable that is not set.
+func isBlankPair(arg string) bool {
+	_, value, isPair := strings.Cut(arg, "=")
+	return isPair && strings.TrimSpace(value) == ""
 }
 
 func listCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
@@ -136,6 +150,13 @@ func deleteCommand(conn *kit.Connection, out *kit.Output, in *kit.Input) *cobra.
 		path, query, err := pathAndQuery(in, args)
 		if err != nil {
 			return err
+		}
+
+		// The paths of mounts and namespaces are commonly written with a final slash.
+		if !strings.Contains("/"+path, "/sys/") {
+			if err := kit.RefuseFolder(args); err != nil {
+				return err
+			}
 		}
 		return kit.DeletePath(cmd.Context(), c, out, path, query)
 	})

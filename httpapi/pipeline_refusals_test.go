@@ -1,0 +1,167 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+func TestACASInTheQueryIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "mounts/kv-v2")
+		want(t, "the first version", r.root("POST", "kv-v2/data/a", `{"data":{"key":"kept"}}`), 200)
+
+		for _, query := range []string{"?cas=0", "?cas=7"} {
+			says(t, query, r.root("POST", "kv-v2/data/a"+query, `{"data":{"key":"lost"}}`), 400, "cas")
+		}
+		says(t, "the secret", r.root("GET", "kv-v2/data/a", ""), 200, "kept")
+	})
+}
+
+func TestAMisnamedBlankPolicyGivesNoRootToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		for _, body := range []string{`{"policy":""}`, `{"token_policies":"","ttl":"1h"}`} {
+			says(t, body, r.root("POST", "auth/token/create", body), 400, "a policy name is blank")
+		}
+	})
+}
+
+func TestALeaseIDWithADamagedNamespaceIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _, leases := crowdedRig(t)
+		defer r.Lead()()
+
+		shop, root := leases["shop"], leases[""]
+		for what, text := range map[string]string{
+			"cut short": shop[:len(shop)-1], "with a full stop": shop + ".", "of the root, with a full stop": root + ".",
+		} {
+			want(t, what, r.root("PUT", "sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q,"sync":true}`, text)), 400, "invalid lease ID")
+		}
+	})
+}
+
+func TestAParameterThatContradictsThePathIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "auth/userpass", "mounts/lease")
+		want(t, "the user", r.root("POST", "auth/userpass/users/ann", `{"password":"secret"}`), 204)
+		kept := r.root("POST", "lease/others", `{"ttl":"1h"}`).str("lease_id")
+
+		want(t, "the same name", r.root("POST", "auth/userpass/users/ann", `{"username":"ann"}`), 204)
+		want(t, "another name", r.root("POST", "auth/userpass/users/ann", `{"username":"bob","token_policies":"admin"}`), 400)
+		if got := r.root("GET", "auth/userpass/users/ann", ""); strings.Contains(got.text, "admin") {
+			t.Error("ann has got the policy that was meant for bob")
+		}
+
+		want(t, "a narrower prefix", r.root("PUT", "sys/leases/revoke-prefix/lease", `{"path_prefix":"lease/mine"}`), 400)
+		if !r.isActive("", kept) {
+			t.Error("a lease outside of path_prefix has ended")
+		}
+	})
+}
+
+func TestABlankTurnsNoSafeguardOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "mounts/kv-v2")
+		want(t, "the namespace", r.root("POST", "sys/namespaces/shop", ""), 200)
+
+		for _, c := range []struct{ path, stored, blank, kept string }{
+			{"sys/quotas/lease-count/a", `{"path":"shop/","max_leases":5}`, `{"max_leases":5,"inheritable":""}`, `"inheritable":true`},
+			{"kv-v2/config", `{"cas_required":true}`, `{"cas_required":""}`, `"cas_required":true`},
+			{"kv-v2/metadata/a", `{"max_versions":100}`, `{"max_versions":""}`, `"max_versions":100`},
+		} {
+			want(t, c.path, r.root("POST", c.path, c.stored), 204)
+			r.root("POST", c.path, c.blank)
+			says(t, c.path+" after "+c.blank, r.root("GET", c.path, ""), 200, c.kept)
+		}
+	})
+}
+
+// The command line sends each value as a text.
+func TestAListMayBeItsJSONAsAText(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newRigWithMounts(t, "auth/userpass").wantExchanges(t,
+			exchange{"POST", "auth/userpass/users/ann", `{"password":"secret","token_policies":"[\"a\", \"b\"]"}`, 204, ""},
+			exchange{"GET", "auth/userpass/users/ann", "", 200, `"token_policies":["a","b"]`},
+			exchange{"POST", "auth/userpass/users/ann", `{"token_policies":"[]"}`, 204, ""},
+			exchange{"GET", "auth/userpass/users/ann", "", 200, `"token_policies":[]`})
+	})
+}
+
+func TestADenyWithAStrayEndIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "mounts/database", "mounts/kv", "auth/userpass")
+		write := func(denied string) reply { return r.root("PUT", "sys/policies/acl/p", policyBody(denyOf(denied))) }
+
+		for _, dead := range []string{
+			"sys/mounts/kv/", "sys/auth/userpass/", "database/creds/admin/", "database/roles/reader ", "auth/userpass/users/ann/",
+		} {
+			says(t, dead, write(dead), 400, "denies nothing")
+		}
+		for _, list := range []string{"sys/policies/acl/", "database/roles/", "auth/userpass/users/", "kv/shop/"} {
+			want(t, list, write(list), 204)
+		}
+	})
+}
+
+func TestADenyForAWildcardCertificateIsAccepted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const path = "teams/data/certs/*.example.com"
+		r := newRigWithSecrets(t)
+		want(t, "the secret", r.root("POST", path, `{"data":{"key":"a"}}`), 200)
+
+		text := `path "teams/*" { policy = "read" }` + "\n" + denyOf(path)
+		want(t, "the policy", r.root("PUT", "sys/policies/acl/p", policyBody(text)), 200)
+		want(t, "a read", r.call("GET", path, r.policyToken("p", text), ""), 403)
+
+		says(t, "a suffix", r.root("PUT", "sys/policies/acl/p", policyBody(denyOf("teams/data/certs/*.pem"))), 400, "denies nothing")
+	})
+}
+
+func TestACallWhoseBodyIsUnreadableIsCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _, _ := crowdedRig(t)
+		token, _ := r.newTokenOf("")
+		want(t, "a team's limit", r.root("POST", "sys/quotas/rate-limit/shop", `{"path":"shop/","rate":100}`), 204)
+		want(t, "everybody's", r.root("POST", "sys/quotas/rate-limit/all", `{"rate":2,"interval":"1h"}`), 204)
+
+		for _, status := range []int{400, 400, 429} {
+			want(t, "a renewal", r.call("PUT", "sys/leases/renew", token, "{x"), status)
+		}
+	})
+}
+
+func TestAFollowerPassesOnThatBlanksWereTyped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, follower := lockRig(t)
+		defer r.Lead()()
+
+		const path, body = "auth/token/roles/new", `{"allowed_policies":""}`
+		typed := func(req *http.Request) { req.Header.Set(client.TypedBlanksHeader, "true") }
+		says(t, "typed", ask(t, follower, "POST", path, lessortest.RootToken, body, typed), 400, "allowed_policies is blank")
+		want(t, "from a library", ask(t, follower, "POST", path, lessortest.RootToken, body), 204)
+	})
+}
+
+func TestAFolderIsNotDeletedAsTheSecretOfItsName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "mounts/kv", "mounts/kv-v2")
+		for secret, folder := range map[string]string{"kv/app": "kv/app/", "kv-v2/data/app": "kv-v2/metadata/app/"} {
+			r.root("POST", secret, `{"data":{"key":"kept"}}`)
+			r.root("DELETE", folder, "")
+			says(t, folder, r.root("GET", secret, ""), 200, "kept")
+		}
+	})
+}
+
+func TestKubernetesNamesThatAreSeparatedBySpacesAreRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const body = `{"bound_service_account_names":"app","bound_service_account_namespaces":"prod staging"}`
+		says(t, "the role", newRigWithMounts(t, "auth/kubernetes").root("POST", "auth/kubernetes/role/app", body), 400, "commas")
+	})
+}
