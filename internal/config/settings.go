@@ -64,7 +64,7 @@ var Settings = []Setting{
 	{"listener.x_forwarded_for_client_addr", func(c *Config) any { return &c.Listener.ForwardedClientAddr },
 		"true: take the client's address from the X-Forwarded-For of trusted proxies"},
 	{"listener.x_forwarded_for_authorized_addrs", func(c *Config) any { return &c.Listener.AuthorizedAddrs },
-		"addresses and networks of the trusted proxies; their headers are ignored if others send them"},
+		"addresses and networks of the trusted proxies; if others send their headers, no bound network admits the request"},
 	{"listener.telemetry.unauthenticated_metrics_access", func(c *Config) any { return &c.Listener.Telemetry.UnauthenticatedMetricsAccess },
 		"true: sys/metrics needs no token"},
 	{"cluster_tls.ca_file", func(c *Config) any { return &c.ClusterTLS.CAFile }, "PEM file of the CA that signed the nodes' certificates"},
