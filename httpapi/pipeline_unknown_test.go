@@ -54,6 +54,17 @@ func TestEmptyAndHarmlessParametersPassInSilence(t *testing.T) {
 	})
 }
 
+func TestTheRoleOfALoginMayAskForRenewableTokens(t *testing.T) {
+	const renewable = `"token_renewable":"true","renewable":true`
+
+	synctest.Test(t, func(t *testing.T) {
+		newRigWithMounts(t, "auth/approle", "auth/userpass").wantExchanges(t,
+			exchange{"POST", "auth/approle/role/a", `{` + renewable + `}`, 204, ""},
+			exchange{"POST", "auth/userpass/users/a", `{"password":"secret",` + renewable + `}`, 204, ""},
+			exchange{"POST", "auth/userpass/login/a", `{"password":"secret"}`, 200, `"renewable":true`})
+	})
+}
+
 func TestAParameterInTheOtherPartOfARequestIsHonouredOrRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		newRigWithMounts(t, "mounts/kv", "mounts/lease").wantExchanges(t,

@@ -97,6 +97,10 @@ func Fields(old ...string) []field.Field {
 	return fields
 }
 
+// Harmless are the parameters that a role with these fields ignores. Vault has no setting for renewability in the role of a login, but many
+// set-up scripts ask for it, and such tokens are renewable anyway.
+var Harmless = []string{"alias_metadata", "token_renewable", "renewable"}
+
 // Policies returns the field token_policies with the given aliases.
 func Policies(aliases ...string) field.Field {
 	return field.Field{Name: "token_policies", Aliases: aliases, Kind: field.Set, Normal: strings.ToLower, Help: "The policies of a token."}

@@ -38,7 +38,7 @@ var (
 		field.Field{Name: "ocsp_query_all_servers", Kind: field.Bool, Help: "OCSP is not supported; always false."},
 		field.Field{Name: "ocsp_ca_certificates", Kind: field.Text, Help: "OCSP is not supported; always empty."},
 		field.Field{Name: "ocsp_servers_override", Kind: field.Strings, Help: "OCSP is not supported; always empty."},
-	)...).Harmless("ocsp_max_retries", "ocsp_this_update_max_age", "alias_metadata").Named("CertRole")
+	)...).Harmless(tokenparams.Harmless...).Harmless("ocsp_max_retries", "ocsp_this_update_max_age").Named("CertRole")
 
 	crlName   = field.Field{Name: "name", Kind: field.Text, InPath: true, Help: "The name of the list."}
 	onlyCRL   = field.NewTable(crlName)

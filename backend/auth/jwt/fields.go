@@ -68,8 +68,8 @@ var (
 		field.Field{Name: "max_age", Kind: field.Duration,
 			Help:        "The maximum time since the user's login at the identity provider; 0: no limit.",
 			Restriction: field.Restricts("the role now admits users however long ago they logged in at the identity provider")},
-	)...).Harmless("name", "alias_metadata", "verbose_oidc_logging", "oauth2_metadata", "callback_mode", "poll_interval",
-		"oidc_disable_confirmation").Named("JwtRole")
+	)...).Harmless(tokenparams.Harmless...).Harmless("name", "verbose_oidc_logging", "oauth2_metadata", "callback_mode",
+		"poll_interval", "oidc_disable_confirmation").Named("JwtRole")
 
 	groupPoliciesOfRole = field.Field{Name: groupPoliciesField, Kind: field.Object, ShownEmpty: true, CanReplace: "token_policies",
 		Help:        "The policies that each group grants, in addition to token_policies. Somebody in none of these groups is refused.",

@@ -40,7 +40,7 @@ var (
 			field.Restricts("the role now admits its service accounts' tokens for the API server, which every pod has")),
 		field.Field{Name: "alias_name_source", Kind: field.Text, Normal: normalSource,
 			Help: "The name of a login in templates: serviceaccount_uid, or serviceaccount_name for namespace/name."},
-	)...).Harmless("alias_metadata").Named("KubernetesRole")
+	)...).Harmless(tokenparams.Harmless...).Named("KubernetesRole")
 
 	loginFields = field.NewTable(
 		field.Field{Name: "role", Kind: field.Text, Normal: roles.NormalName, Help: "The role to log in with."},

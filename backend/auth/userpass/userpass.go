@@ -91,7 +91,7 @@ var (
 	policiesFields = field.NewTable(nameField, tokenparams.Policies("policies")).Named("Policies")
 	// userFields are the fields of a user. Some are also accepted under their deprecated names.
 	userFields = passwordFields.With(tokenparams.Fields("policies", "ttl", "max_ttl", "bound_cidrs")...).
-			Harmless("alias_metadata").Named("UserpassUser")
+			Harmless(tokenparams.Harmless...).Named("UserpassUser")
 )
 
 // NormalizePath returns the path with the name of the user in lower case.
