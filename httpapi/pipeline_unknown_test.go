@@ -50,6 +50,9 @@ func TestEmptyAndHarmlessParametersPassInSilence(t *testing.T) {
 			step{"auth/approle/role/a", `{"a":null,"b":"","c":0,"d":false,"e":[],"f":{},"g":"0","h":"false","i":"0s","j":0.0}`, ""},
 			step{"auth/approle/role/a", `{"role_name":"a","mount_point":"approle","enable_local_secret_ids":true}`, ""},
 			step{"auth/approle/role/a", `{"description":"a text"}`, ""},
+			step{"sys/auth/approle/tune", `{"override_pinned_version":true}`, ""},
+			step{"sys/policies/password/a", `{"policy":"length = 20\nrule \"charset\" { charset = \"abcdefgh\" }",
+				"entropy_source":"platform"}`, ""},
 			step{"sys/mounts/a", `{"type":"kv","plugin_name":"kv","config":{"options":null,"plugin_version":"v1"}}`, ""})
 	})
 }

@@ -25,7 +25,7 @@ var (
 	passwordPolicyName     = field.Field{Name: "name", Kind: field.Text, InPath: true, Help: "The name of the password policy."}
 	passwordPolicyNameOnly = field.NewTable(passwordPolicyName)
 	passwordPolicyFields   = field.NewTable(passwordPolicyName, field.Field{Name: "policy", Kind: field.Text, Canonical: canonicalPolicy,
-		Help: "The text of the policy, as HCL or JSON, plain or in base64."})
+		Help: "The text of the policy, as HCL or JSON, plain or in base64."}).Harmless("entropy_source")
 
 	errNoPasswordPolicy = lease.Errorf(lease.NotFound, "policy does not exist")
 )

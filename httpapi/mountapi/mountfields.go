@@ -64,7 +64,7 @@ var mountFields = field.NewTable(param.InPath("path", "The path at which to moun
 // idleSettings are Vault's settings of mounts for features that do not exist here. None of them restricts anything.
 var idleSettings = []string{
 	"plugin_name", "plugin_version", "allowed_managed_keys", "delegated_auth_accessors", "identity_token_key",
-	"trim_request_trailing_slashes",
+	"trim_request_trailing_slashes", "override_pinned_version",
 }
 
 // shownOfMount are the fields that only a read of a mount has.
