@@ -131,7 +131,7 @@ func TestAMisplacedCASIsRefusedExceptTerraforms(t *testing.T) {
 		newRigWithMounts(t, "mounts/kv-v2").wantExchanges(t,
 			exchange{"POST", "kv-v2/data/a", `{"data":{},"cas":0,"options":{}}`, 200, `"version":1`},
 			exchange{"POST", "kv-v2/data/a", `{"data":{},"cas":0}`, 400, "it belongs inside options"},
-			exchange{"POST", "kv-v2/data/a", `{"data":{},"cas":7,"options":{}}`, 400, "it belongs inside options"},
+			exchange{"POST", "kv-v2/data/a", `{"data":{},"cas":7,"options":{}}`, 400, "leave it out, also in Terraform"},
 			exchange{"POST", "kv-v2/data/a", `{"data":{},"options":{"cass":7}}`, 400, `did you mean "cas"?`},
 			exchange{"POST", "kv-v2/data/a", `{"data":{},"cas":1,"options":{"cas":1}}`, 200, `"version":2`},
 			exchange{"POST", "kv-v2/metadata/a", `{"metadata_cas":0}`, 400, "is not known here"},

@@ -154,7 +154,8 @@ func refuseMisplacedCAS(r *request) error {
 	if err == nil && ((n == 0 && hasOptions) || (options.Has("cas") && n == options.Int("cas", 0))) {
 		return nil
 	}
-	return lease.Invalidf(`nothing was done: "cas" has no effect here: it belongs inside options, as in {"options": {"cas": 0}}`)
+	return lease.Invalidf(`nothing was done: "cas" has no effect here: it belongs inside options, as in {"options": {"cas": 0}}. ` +
+		`To write without a check, leave it out, also in Terraform's vault_kv_secret_v2`)
 }
 
 // writeData adds a version.
