@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/all"
+	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/memstore"
 	"github.com/leasehold/leasehold/internal/cert/certtest"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
@@ -26,7 +27,8 @@ func TestOnlyATextIsLiftedByABlank(t *testing.T) {
 
 			for _, needs := range o.needs {
 				p := o.prepare(t)
-				if !slices.ContainsFunc(values(f, issuer, o.needs), func(value any) bool { return p.roundTrip(t, needs, f, value) }) {
+				isStored := func(value any) bool { return field.HasValue(value) && p.roundTrip(t, needs, f, value) }
+				if !slices.ContainsFunc(values(f, issuer, o.needs), isStored) {
 					continue
 				}
 
