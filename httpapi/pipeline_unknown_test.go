@@ -134,6 +134,8 @@ func TestAMisplacedCASIsRefusedExceptTerraforms(t *testing.T) {
 			exchange{"POST", "kv-v2/data/a", `{"data":{},"cas":7,"options":{}}`, 400, "leave it out, also in Terraform"},
 			exchange{"POST", "kv-v2/data/a", `{"data":{},"options":{"cass":7}}`, 400, `did you mean "cas"?`},
 			exchange{"POST", "kv-v2/data/a", `{"data":{},"cas":1,"options":{"cas":1}}`, 200, `"version":2`},
+			exchange{"POST", "kv-v2/data/b", `{"data":{},"cas":1}`, 400, "it belongs inside options"},
+			exchange{"POST", "kv-v2/data/b", `{"data":{},"cas":1,"options":{}}`, 200, `"version":1`},
 			exchange{"POST", "kv-v2/metadata/a", `{"metadata_cas":0}`, 400, "is not known here"},
 			exchange{"POST", "sys/policies/acl/a", `{"policy":"# none","cas":0}`, 400, "is not known here"})
 	})

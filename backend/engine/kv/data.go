@@ -141,7 +141,7 @@ func checkCAS(r *request, m *metadata, s *settings) error {
 }
 
 // refuseMisplacedCAS refuses a cas outside of options, where it would not protect the secret. It passes if options has the same value. So
-// does 0 beside an object of options, which Terraform's provider always sends.
+// do 0 and 1 beside an object of options: Terraform's provider always sends 0, and modules copy the 1 from its documentation.
 func refuseMisplacedCAS(r *request) error {
 	sent := r.Params["cas"]
 	if sent == nil || sent == "" {
@@ -151,7 +151,8 @@ func refuseMisplacedCAS(r *request) error {
 	_, hasOptions := r.Params["options"].(map[string]any)
 	options := r.in.Inner("options")
 	n, err := field.ParseInt(sent)
-	if err == nil && ((n == 0 && hasOptions) || (options.Has("cas") && n == options.Int("cas", 0))) {
+	isTerraforms := hasOptions && (n == 0 || n == 1)
+	if err == nil && (isTerraforms || (options.Has("cas") && n == options.Int("cas", 0))) {
 		return nil
 	}
 	return lease.Invalidf(`nothing was done: "cas" has no effect here: it belongs inside options, as in {"options": {"cas": 0}}. ` +
