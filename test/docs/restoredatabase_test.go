@@ -3,6 +3,7 @@
 package docs
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -283,7 +284,7 @@ func (r *restore) read(path string) login {
 // readIn returns the login at a path of a namespace.
 func (r *restore) readIn(namespace, path string) (l login) {
 	r.t.Helper()
-	r.must(json.Unmarshal([]byte(r.shell("leasehold read -format=json -namespace="+namespace+" "+path)), &l))
+	r.must(json.Unmarshal([]byte(r.shell("leasehold read -format=json -namespace="+cmp.Or(namespace, "root")+" "+path)), &l))
 	return l
 }
 

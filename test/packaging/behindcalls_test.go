@@ -88,11 +88,10 @@ func mountSlowTarget(c *cluster) {
 	}))
 	c.t.Cleanup(target.Close)
 	c.configure("sys/mounts/hooks", fields{"type": "webhook"})
-	c.configure("hooks/config", fields{"allowed_hosts": []string{"127.0.0.1"}})
+	c.configure("hooks/config", fields{"allowed_hosts": []string{"127.0.0.1"}, "timeout": "30s"})
 	for role := range issuanceTimes {
 		c.configure("hooks/roles/"+role, fields{
 			"issue_url": target.URL + "/" + role, "revoke_url": target.URL + "/revoke", "secret": rand.Text(), "default_ttl": "1h",
-			"timeout": "30s",
 		})
 	}
 }
