@@ -232,7 +232,7 @@ type JobList struct {
 }
 
 // TypedBlanksHeader is a request header. With "true" it says that the empty texts of a write were typed by a person or a script, and not
-// filled in by a library. The server then refuses one for a TTL or a restriction even where nothing is stored yet.
+// filled in by a library. The server then refuses them, except for texts that restrict nothing.
 const TypedBlanksHeader = "X-Leasehold-Typed-Blanks"
 
 // Response headers.

@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -26,7 +27,7 @@ func TestACASInTheQueryIsRefused(t *testing.T) {
 func TestAMisnamedBlankPolicyGivesNoRootToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
-		for _, body := range []string{`{"policy":""}`, `{"token_policies":"","ttl":"1h"}`} {
+		for _, body := range []string{`{"policy":""}`, `{"token_policies":"","ttl":"1h"}`, `{"policies":"[]","ttl":"1h"}`} {
 			says(t, body, r.root("POST", "auth/token/create", body), 400, "a policy name is blank")
 		}
 	})
@@ -96,14 +97,16 @@ func TestAListMayBeItsJSONAsAText(t *testing.T) {
 func TestADenyWithAStrayEndIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRigWithMounts(t, "mounts/database", "mounts/kv", "auth/userpass")
+		want(t, "the namespace", r.root("POST", "sys/namespaces/shop", ""), 200)
 		write := func(denied string) reply { return r.root("PUT", "sys/policies/acl/p", policyBody(denyOf(denied))) }
 
 		for _, dead := range []string{
 			"sys/mounts/kv/", "sys/auth/userpass/", "database/creds/admin/", "database/roles/reader ", "auth/userpass/users/ann/",
+			"sys/namespaces/shop/", "shop/sys/mounts/kv/", "sys/leases/revoke-prefix/database/", "auth/token/create/a/", "database/cred/a",
 		} {
 			says(t, dead, write(dead), 400, "denies nothing")
 		}
-		for _, list := range []string{"sys/policies/acl/", "database/roles/", "auth/userpass/users/", "kv/shop/"} {
+		for _, list := range []string{"sys/policies/acl/", "database/roles/", "auth/userpass/users/", "kv/shop/", "sys/namespaces/", "database/library/a"} {
 			want(t, list, write(list), 204)
 		}
 	})
@@ -163,5 +166,43 @@ func TestKubernetesNamesThatAreSeparatedBySpacesAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const body = `{"bound_service_account_names":"app","bound_service_account_namespaces":"prod staging"}`
 		says(t, "the role", newRigWithMounts(t, "auth/kubernetes").root("POST", "auth/kubernetes/role/app", body), 400, "commas")
+	})
+}
+
+func TestATypedBlankPassesOnlyForATextThatRestrictsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const path, role = "auth/jwt/role/ci", `"role_type":"jwt","user_claim":"sub","bound_claims":{"owner":"acme"},"token_ttl":"10m"`
+		r, typed := newRigWithMounts(t, "auth/jwt"), header(client.TypedBlanksHeader, "true")
+
+		for name, spelling := range map[string]string{"bound_subject": "JSON", "token_policies": "token_policies=[]", "num_uses": "num_uses=0"} {
+			says(t, name, r.root("POST", path, `{`+role+`,"`+name+`":""}`, typed), 400, spelling)
+		}
+		want(t, "a harmless text", r.root("POST", path, `{`+role+`,"token_type":""}`, typed), 204)
+	})
+}
+
+// A shell turns ["admin","ops"] without outer quotes into the first of these.
+func TestPoliciesInOneTextAreSeparatedByCommas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		write := func(list string) reply {
+			return r.root("POST", "auth/token/roles/a", `{"allowed_policies_glob":"*","disallowed_policies":`+strconv.Quote(list)+`}`)
+		}
+
+		for _, list := range []string{`[admin,ops]`, `["admin",""]`, `['admin','ops']`, `admin ops`} {
+			want(t, list, write(list), 400)
+		}
+		for _, list := range []string{`admin, ops`, `["admin","a name with spaces"]`} {
+			want(t, list, write(list), 204)
+		}
+	})
+}
+
+func TestAHostWhosePrefixHasLostADigitIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newRigWithMounts(t, "auth/approle").wantExchanges(t,
+			exchange{"POST", "auth/approle/role/a", `{"secret_id_bound_cidrs":"10.0.0.5/2"}`, 400, "covers all of 0.0.0.0/2"},
+			exchange{"POST", "auth/approle/role/a", `{"token_bound_cidrs":"10.0.0.5/3"}`, 400, "covers all of 0.0.0.0/3"},
+			exchange{"POST", "auth/approle/role/a", `{"token_bound_cidrs":"10.0.0.5/24,0.0.0.0/0,fc00::/7"}`, 204, ""})
 	})
 }

@@ -84,16 +84,23 @@ func (t *Table) RefuseBlanks(stored Shown, params map[string]any) error {
 	return nil
 }
 
-// RefuseTypedBlanks is RefuseBlanks for a caller that sends a blank only where its user has typed one. That is a slip for a new object too,
-// and for any duration, which would fall back to a default that may be far longer.
+// RefuseTypedBlanks returns an error for a blank from a caller that sends one only where its user has typed it, whatever is stored. Only a
+// text that restricts nothing may be blank then.
 func (t *Table) RefuseTypedBlanks(params map[string]any) error {
 	in := t.Read(params)
 	for _, f := range t.Fields() {
-		if (f.Restriction != nil || f.Kind == Duration) && f.isBlank(in.Raw(f.Name)) {
-			name, _ := in.SentAs(f.Name)
-			return lease.Invalidf("nothing was done: %[1]s is blank, as from a variable that is not set: "+
-				"give it a value, leave it out, or send %[1]s=%[2]s for none", name, f.Empty())
+		name, _ := in.SentAs(f.Name)
+		text, isText := params[name].(string)
+		if !isText || strings.TrimSpace(text) != "" || (f.Empty() == "" && f.Restriction == nil) {
+			continue
 		}
+
+		none := name + "=" + f.Empty()
+		if f.Empty() == "" {
+			none = `the JSON {"` + name + `": ""} on standard input`
+		}
+		return lease.Invalidf("nothing was done: %s is blank, as from a variable that is not set: "+
+			"give it a value, leave it out, or send %s for none", name, none)
 	}
 	return nil
 }

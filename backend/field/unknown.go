@@ -42,7 +42,7 @@ func (t *Table) Ignores(name string, value any) bool {
 
 // IsCondition reports whether a parameter is a version for check-and-set. There even 0 has a meaning: nothing must exist yet.
 func IsCondition(name string, value any) bool {
-	return (name == "cas" || strings.HasSuffix(name, "_cas")) && value != nil && value != ""
+	return (name == "cas" || strings.HasSuffix(name, "_cas")) && value != nil
 }
 
 // HasValue reports whether a parameter is anything but empty, zero or false. Clients that send whole structures use those for what their

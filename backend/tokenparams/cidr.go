@@ -2,6 +2,7 @@ package tokenparams
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -52,6 +53,19 @@ func ParseCIDR(text string) (netip.Prefix, error) {
 	return network.Masked(), nil
 }
 
+// CheckCIDR returns why a text cannot be written as a bound network; nil if it can. Beyond ParseCIDR, it refuses a single host with a
+// prefix that has lost a digit, such as 10.0.0.5/2 for /32 or /24.
+func CheckCIDR(text string) error {
+	if written, err := netip.ParsePrefix(text); err == nil && written.Bits() < minHostBits && written != written.Masked() {
+		return fmt.Errorf("covers all of %s: correct the number after the slash, or write that network", written.Masked())
+	}
+	_, err := ParseCIDR(text)
+	return err
+}
+
+// minHostBits is the length of the shortest prefix that people write after the address of one of their hosts.
+const minHostBits = 8
+
 // mappedBits is the length of the prefix before the IPv4 address in an IPv6 address.
 const mappedBits = 96
 
@@ -80,12 +94,17 @@ func shownCIDR(text string) string {
 // readCIDRs reads a list of addresses and networks, and fails the Reader if one is invalid. It removes duplicates, but keeps the
 // order of the list, so that users recognize it.
 func readCIDRs(in *field.Reader, name string) []string {
+	// The texts are checked as they were sent, with their host bits. in.Strings reports a value that is no list.
+	sent, _ := field.ParseStrings(in.Raw(name))
+	for _, text := range sent {
+		if err := CheckCIDR(text); err != nil {
+			in.Failf("%s: %q %s", name, field.CleanText(text), err)
+			return nil
+		}
+	}
+
 	var clean []string
 	for _, text := range in.Strings(name) {
-		if _, err := ParseCIDR(text); err != nil {
-			in.Failf("%s: %q %s", name, field.CleanText(text), err)
-			continue
-		}
 		if !slices.Contains(clean, text) {
 			clean = append(clean, text)
 		}

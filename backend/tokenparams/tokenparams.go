@@ -16,6 +16,7 @@
 package tokenparams
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -258,8 +259,9 @@ func RefuseBlankPolicy(in *field.Reader, name string, sent any) {
 	var names []string
 	switch sent := sent.(type) {
 	case string:
-		if sent != "" {
+		if sent != "" && json.Unmarshal([]byte(sent), &names) != nil {
 			names = strings.Split(sent, ",")
+			refuseJoinedPolicies(in, name, names)
 		}
 	case []string:
 		names = sent
@@ -274,6 +276,17 @@ func RefuseBlankPolicy(in *field.Reader, name string, sent any) {
 
 	if slices.ContainsFunc(names, func(name string) bool { return strings.TrimSpace(name) == "" }) {
 		in.FailUnsafef("%s: a policy name is blank, as from a variable that is not set: name the policy, or leave it out", name)
+	}
+}
+
+// refuseJoinedPolicies records an error in the Reader if a text has separated names by something else than commas. They would match no
+// policy, so that a list of disallowed ones would refuse nothing.
+func refuseJoinedPolicies(in *field.Reader, name string, names []string) {
+	for _, text := range names {
+		if text = strings.TrimSpace(text); strings.ContainsAny(text, `[]"' `) {
+			in.Failf(`%s: %q would be the name of one policy: separate names with commas, or send a JSON list such as '["a","b"]'`,
+				name, field.ShownName(text))
+		}
 	}
 }
 

@@ -100,7 +100,7 @@ func (h *tokenHandlers) tokenRequest(c route.Call) (tokens.Request, error) {
 	// A blank under a likely other name counts too: it has passed as an unknown parameter without a value.
 	for _, name := range []string{"policies", "policy", "token_policies"} {
 		sent := c.Params()[name]
-		if sent == "" {
+		if text, isText := sent.(string); isText && strings.Trim(text, "[] ") == "" {
 			sent = []string{""}
 		}
 		tokenparams.RefuseBlankPolicy(in, name, sent)

@@ -23,7 +23,7 @@
 // parameters are joined and the shorter wrapping times apply.
 //
 // Where a deny matches, each grant that covers all of that deny's paths is left out of this order. If another grant applies instead, it
-// allows only what the one of the highest rank allows too, so a deny never adds a right.
+// allows only what the one of the highest rank allows too, so nobody gets more than by rank alone.
 //
 // A LIST of p is checked as "p/". Since people often forget that slash, rules that match only p are considered too, in the
 // same order, but only if they grant or deny list. So the default policy's update on sys/leases/lookup does not hide an

@@ -206,8 +206,9 @@ var (
 
 	manySlashes  = regexp.MustCompile(`//+`)
 	policyByName = regexp.MustCompile(`(?s)^(sys/policies/acl/|sys/policy/)(.*)`)
-	// systemObject matches the path of a mount, an audit device or a policy with a final slash, as the lists of mounts show theirs.
-	systemObject = regexp.MustCompile(`^sys/(mounts|auth|audit|policies/acl|policy)/.+/$`)
+	// systemObject matches the path of a mount, a namespace, a prefix to revoke or the like with a final slash, as lists show them.
+	systemObject = regexp.MustCompile(
+		`^(sys/(mounts|auth|audit|namespaces|policies/acl|policy|(leases/)?revoke-(prefix|force))|auth/token/(create|roles))/.+/$`)
 )
 
 // onlyLists is why a pattern with a final slash does not match the object that it names.
@@ -278,6 +279,8 @@ func respellAt(pattern string, placeOf func(path string) Place) respelling {
 
 	var why string
 	switch {
+	case systemObject.MatchString(strings.TrimPrefix(pattern, place.Namespace)):
+		return respelling{why: onlyLists, meant: strings.TrimSuffix(pattern, "/"), place: place}
 	case place.Mount == "" || !ok || inMount == "":
 		return respelling{}
 	case lease.FoldsNames(place.Mount) && inMount != strings.ToLower(inMount):
@@ -286,6 +289,8 @@ func respellAt(pattern string, placeOf func(path string) Place) respelling {
 		why, inMount = "the secrets of "+prefix+" are below data/, and their lists below metadata/", "data/"+inMount
 	case versioned && strings.HasPrefix(inMount, "data/") && strings.HasSuffix(inMount, "/"):
 		why = "it matches only the folder, and none of its secrets"
+	case withOtherNumber(inMount, place.Routes) != inMount:
+		why, inMount = "the mount has no such path", withOtherNumber(inMount, place.Routes)
 	case namesObjectAsFolder(inMount, place.Routes):
 		return respelling{why: onlyLists, meant: strings.TrimSuffix(pattern, "/"), place: place}
 	default:
@@ -296,6 +301,22 @@ func respellAt(pattern string, placeOf func(path string) Place) respelling {
 		inMount += "*"
 	}
 	return respelling{why: why, meant: prefix + inMount, place: place}
+}
+
+// withOtherNumber corrects the first segment of a pattern within a mount, if the routes have it only in the plural or in the singular, as
+// with "cred/app". Otherwise it returns the pattern.
+func withOtherNumber(pattern string, routes []string) string {
+	hasFolder := func(name string) bool {
+		return slices.ContainsFunc(routes, func(route string) bool { return strings.HasPrefix(route+"/", name+"/") })
+	}
+
+	first, rest, goesOn := strings.Cut(pattern, "/")
+	for _, other := range []string{first + "s", strings.TrimSuffix(first, "s")} {
+		if goesOn && !hasFolder(first) && hasFolder(other) {
+			return other + "/" + rest
+		}
+	}
+	return pattern
 }
 
 // namesObjectAsFolder reports whether a pattern within a mount is that of a role, a user or the like, with a final slash. Only the routes

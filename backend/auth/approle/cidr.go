@@ -12,7 +12,7 @@ import (
 func readCIDRs(in *field.Reader, name string) []string {
 	var list []string
 	for _, text := range in.Strings(name) {
-		if _, err := tokenparams.ParseCIDR(text); err != nil {
+		if err := tokenparams.CheckCIDR(text); err != nil {
 			in.Failf("%s: %q %s", name, field.CleanText(text), err)
 			return nil
 		}

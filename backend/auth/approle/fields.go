@@ -33,7 +33,7 @@ var (
 		field.Field{Name: "secret_id_ttl", Kind: field.Duration, Help: "How long a new secret_id is valid; 0: forever.",
 			Restriction: field.Restricts("new secret IDs are now valid for ever")},
 		field.Field{Name: "local_secret_ids", Kind: field.Bool, Help: "Accepted and returned, but has no effect with one cluster."},
-	)...).Harmless(tokenparams.Harmless...).Harmless("enable_local_secret_ids").Named("ApproleRole")
+	)...).Harmless(tokenparams.Harmless...).Harmless("name", "enable_local_secret_ids").Named("ApproleRole")
 
 	// These are the parameters with which a secret_id is created.
 	newSecretID = field.NewTable(nameField,

@@ -144,14 +144,14 @@ func checkCAS(r *request, m *metadata, s *settings) error {
 // do 0 and 1 beside an object of options: Terraform's provider always sends 0, and modules copy the 1 from its documentation.
 func refuseMisplacedCAS(r *request) error {
 	sent := r.Params["cas"]
-	if sent == nil || sent == "" {
+	if sent == nil {
 		return nil
 	}
 
 	_, hasOptions := r.Params["options"].(map[string]any)
 	options := r.in.Inner("options")
 	n, err := field.ParseInt(sent)
-	isTerraforms := hasOptions && (n == 0 || n == 1)
+	isTerraforms := hasOptions && sent != "" && (n == 0 || n == 1)
 	if err == nil && (isTerraforms || (options.Has("cas") && n == options.Int("cas", 0))) {
 		return nil
 	}

@@ -71,14 +71,14 @@ func ListPath(ctx context.Context, c *client.Client, out *Output, path string, p
 	return out.Keys(list.Data.Keys, "Keys")
 }
 
-// RefuseFolder returns an error if the path of a deletion, which is the first argument, ends in a slash. Without it the path names a secret
-// of its own, which would be lost while the folder stays.
-func RefuseFolder(args []string) error {
-	if len(args) > 0 && strings.HasSuffix(strings.TrimSpace(args[0]), "/") {
-		return Usagef("%s ends in a slash, so nothing was done: a folder cannot be deleted, only each name in it.\n"+
-			"If you mean what has the folder's own name, leave the slash out.", Quote(args[0]))
+// RefuseFolder returns an error if the path of a secret that is to be changed ends in a slash, as after a variable that is not set. Without
+// the slash it names a secret of its own, which would be lost.
+func RefuseFolder(path string) error {
+	if !strings.HasSuffix(strings.TrimSpace(path), "/") {
+		return nil
 	}
-	return nil
+	return Usagef("%s ends in a slash, so nothing was done: name a secret in that folder.\n"+
+		"If you mean the secret that has the folder's own name, leave the slash out.", Quote(path))
 }
 
 // DeletePath sends DELETE for a path and prints the response.

@@ -140,7 +140,7 @@ func keyToChange(ctx context.Context, c *client.Client, conn *kit.Connection, mo
 	if err != nil {
 		return at, err
 	}
-	return at, at.checkForChange()
+	return at, cmp.Or(kit.RefuseFolder(args[0]), at.checkForChange())
 }
 
 // versionsOnly finds the key as keyToChange does, and fails unless its mount is of version 2.

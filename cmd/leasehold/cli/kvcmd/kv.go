@@ -246,9 +246,6 @@ the latest version, or those in -versions, and "leasehold kv undelete" brings th
 	versionsFlag(cmd, &versions)
 
 	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if err := kit.RefuseFolder(args); err != nil {
-			return err
-		}
 		at, err := keyToChange(cmd.Context(), c, conn, mount, args)
 		if err != nil {
 			return err

@@ -185,9 +185,6 @@ func kvMetadataDeleteCommand(conn *kit.Connection, out *kit.Output) *cobra.Comma
 	mountFlag(cmd, &mount)
 
 	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if err := kit.RefuseFolder(args); err != nil {
-			return err
-		}
 		at, err := versionsOnly(cmd.Context(), c, conn, mount, args)
 		if err != nil {
 			return err

@@ -215,9 +215,6 @@ func kvVersionsCommand(conn *kit.Connection, out *kit.Output, kind, short, long 
 		if len(versions) == 0 {
 			return kit.Usagef("No versions provided, use the \"-versions\" flag to specify the version to %s.", kind)
 		}
-		if err := kit.RefuseFolder(args); err != nil {
-			return err
-		}
 
 		at, err := versionsOnly(cmd.Context(), c, conn, mount, args)
 		if err != nil {

@@ -2,6 +2,7 @@
 package pathcmd
 
 import (
+	"context"
 	"github.com/spf13/cobra"
 	"slices"
 	"strings"
@@ -95,6 +96,9 @@ as KEY=-. Give a whole JSON object as @FILE or as - (standard input).`,
 		}
 
 		path := kit.CleanPath(args[0])
+		if err := refuseFolderOfSecrets(cmd.Context(), conn, c, args[0]); err != nil {
+			return err
+		}
 
 		// Without data the body stays nil, which is sent as null.
 		var body any
@@ -109,6 +113,21 @@ as KEY=-. Give a whole JSON object as @FILE or as - (standard input).`,
 		return kit.WritePath(cmd.Context(), c, out, path, body)
 	})
 	return out.FieldFlag(cmd)
+}
+
+// refuseFolderOfSecrets is kit.RefuseFolder for a path of any mount. Outside of kv, a final slash is common and harmless.
+func refuseFolderOfSecrets(ctx context.Context, conn *kit.Connection, c *client.Client, path string) error {
+	refusal := kit.RefuseFolder(path)
+	if refusal == nil || conn.IsDryRun() {
+		return nil
+	}
+
+	// If the mount cannot be found, the request itself is going to say why.
+	found, err := c.WithWrapTTL(0).MountAt(ctx, kit.CleanPath(path))
+	if err != nil || (found.Data.Type != "kv" && found.Data.Type != "generic") {
+		return nil
+	}
+	return refusal
 }
 
 // isBlankPair reports whether an argument has the form KEY=, as with a variable that is not set.
@@ -151,12 +170,8 @@ func deleteCommand(conn *kit.Connection, out *kit.Output, in *kit.Input) *cobra.
 		if err != nil {
 			return err
 		}
-
-		// The paths of mounts and namespaces are commonly written with a final slash.
-		if !strings.Contains("/"+path, "/sys/") {
-			if err := kit.RefuseFolder(args); err != nil {
-				return err
-			}
+		if err := refuseFolderOfSecrets(cmd.Context(), conn, c, args[0]); err != nil {
+			return err
 		}
 		return kit.DeletePath(cmd.Context(), c, out, path, query)
 	})
