@@ -172,12 +172,13 @@ func TestKubernetesNamesThatAreSeparatedBySpacesAreRefused(t *testing.T) {
 func TestATypedBlankPassesOnlyForATextThatRestrictsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const path, role = "auth/jwt/role/ci", `"role_type":"jwt","user_claim":"sub","bound_claims":{"owner":"acme"},"token_ttl":"10m"`
-		r, typed := newRigWithMounts(t, "auth/jwt"), header(client.TypedBlanksHeader, "true")
+		r, typed := newRigWithMounts(t, "auth/jwt", "auth/approle"), header(client.TypedBlanksHeader, "true")
 
 		for name, spelling := range map[string]string{"bound_subject": "JSON", "token_policies": "token_policies=[]", "num_uses": "num_uses=0"} {
 			says(t, name, r.root("POST", path, `{`+role+`,"`+name+`":""}`, typed), 400, spelling)
 		}
 		want(t, "a harmless text", r.root("POST", path, `{`+role+`,"token_type":""}`, typed), 204)
+		want(t, "the blanks of guides", r.root("POST", "auth/approle/role/a", `{"period":"","secret_id_ttl":""}`, typed), 204)
 	})
 }
 

@@ -84,14 +84,18 @@ func (t *Table) RefuseBlanks(stored Shown, params map[string]any) error {
 	return nil
 }
 
+// blankInGuides are the fields that widely copied guides for Vault leave blank on purpose.
+var blankInGuides = []string{"token_period", "period", "secret_id_ttl"}
+
 // RefuseTypedBlanks returns an error for a blank from a caller that sends one only where its user has typed it, whatever is stored. Only a
-// text that restricts nothing may be blank then.
+// text that restricts nothing may be blank then, and the fields in blankInGuides.
 func (t *Table) RefuseTypedBlanks(params map[string]any) error {
 	in := t.Read(params)
 	for _, f := range t.Fields() {
 		name, _ := in.SentAs(f.Name)
 		text, isText := params[name].(string)
-		if !isText || strings.TrimSpace(text) != "" || (f.Empty() == "" && f.Restriction == nil) {
+		mayBeBlank := (f.Empty() == "" && f.Restriction == nil) || slices.Contains(blankInGuides, name)
+		if !isText || strings.TrimSpace(text) != "" || mayBeBlank {
 			continue
 		}
 
