@@ -139,10 +139,5 @@ func connectionSecrets(v values) (secrets []string) {
 	if strings.Contains(v.text("connection_url"), "{{password}}") || (v.has("username") && !v.has("tls_certificate")) {
 		secrets = append(secrets, "password")
 	}
-
-	// A Leasehold masks settings such as sslpassword.
-	if strings.Contains(v.text("connection_url"), "=*****") {
-		secrets = append(secrets, "connection_url")
-	}
 	return slices.Concat(secrets, with("tls_certificate", "private_key")(v), with("sentinel_username", "sentinel_password")(v))
 }

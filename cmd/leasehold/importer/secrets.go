@@ -57,6 +57,11 @@ func (item *Item) askFor(secrets []string, want values) {
 		}
 	}
 
+	// A Leasehold masks settings such as sslpassword. The rest of the URL is no secret, and is compared.
+	if strings.Contains(want.text("connection_url"), "=*****") {
+		item.Secrets = append(item.Secrets, "connection_url")
+	}
+
 	switch missing := strings.Join(item.Secrets, ", "); {
 	case missing == "":
 	case item.Status == Differs:
