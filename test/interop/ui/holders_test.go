@@ -62,7 +62,11 @@ func TestTheLinkOfATokenCoversThatTokenAlone(t *testing.T) {
 		{"of a person", person, "laptop"},
 	} {
 		newToken := func() string {
-			return createToken(t, c.parent, "tokens", "-policy=pat", "-ttl=1h", "-display-name="+c.name)
+			flags := []string{"-policy=pat", "-ttl=1h"}
+			if c.name != "" {
+				flags = append(flags, "-display-name="+c.name)
+			}
+			return createToken(t, c.parent, "tokens", flags...)
 		}
 		token := newToken()
 		sought, other := issueAs(t, token, "tokens/db/app", "30m"), issueAs(t, newToken(), "tokens/db/app", "30m")
