@@ -177,6 +177,8 @@ type Table struct {
 
 	// harmless are the names of Harmless.
 	harmless []string
+	// hint is the text of WithHint.
+	hint string
 	// says is the function of WithImplied; nil if the table has none.
 	says func(params map[string]any) map[string]any
 }
@@ -223,7 +225,7 @@ func (t *Table) WithImplied(says func(params map[string]any) map[string]any) *Ta
 	return &with
 }
 
-// With returns a new table with the fields of t and the given ones. It does not keep what Named and WithImplied have set.
+// With returns a new table with the fields of t and the given ones. It does not keep what Named, WithHint and WithImplied have set.
 func (t *Table) With(fields ...Field) *Table {
 	return NewTable(slices.Concat(t.fields, fields)...).Harmless(t.harmless...)
 }

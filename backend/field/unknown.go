@@ -29,6 +29,13 @@ func (t *Table) Harmless(names ...string) *Table {
 	return &with
 }
 
+// WithHint returns a copy of the table whose refusal of an unknown parameter has this hint, in place of the list of its fields.
+func (t *Table) WithHint(hint string) *Table {
+	with := *t
+	with.hint = hint
+	return &with
+}
+
 // Ignores reports whether a parameter may be dropped in silence: it is harmless, has no value, or is one that the path overrides.
 func (t *Table) Ignores(name string, value any) bool {
 	if f := t.Find(name); f != nil {
@@ -113,11 +120,12 @@ func (list Unknowns) Refusal() *lease.Error {
 	}
 	refusal := lease.Invalidf("nothing was done: %s%s", strings.Join(reasons, "; "), list.more()).WithCode(lease.CodeParameterUnknown)
 
-	if first := list[0]; first.suggestion() == "" {
+	switch first := list[0]; {
+	case first.suggestion() != "":
+	case len(first.table.settable()) == 0:
 		refusal.Hint = "leave it out: no parameters are taken here"
-		if names := first.table.settable(); len(names) > 0 {
-			refusal.Hint = "leave it out, or use one of: " + strings.Join(names, ", ")
-		}
+	default:
+		refusal.Hint = cmp.Or(first.table.hint, "leave it out, or use one of: "+strings.Join(first.table.settable(), ", "))
 	}
 	return refusal
 }

@@ -25,6 +25,9 @@ func (h Handlers) PasswordPolicyRoutes() []route.Row { return h.passwords.routes
 // newTokenTable ignores wait, which "leasehold run" sends to whatever it leases from.
 var newTokenTable = field.NewTable(newTokenFields...).Harmless(backend.WaitParam)
 
+var tokenRoleTable = field.NewTable(tokenRoleFields()...).Harmless("name", "alias_metadata").WithImplied(namesByGlob).WithHint(
+	"leave it out: a token role limits time with token_explicit_max_ttl or token_period, and policies with allowed_policies")
+
 func (h *tokenHandlers) routes() []route.Row {
 	return slices.Concat([]route.Row{
 		{Path: "auth/token/create", Operation: route.Write, Where: route.OnLeader, Finish: route.FinishedWithToken,
@@ -94,8 +97,7 @@ func (h *tokenHandlers) roleRoutes() []route.Row {
 			Input: field.NewTable(roleName), Output: shownRole{}, Serve: h.readTokenRole,
 			Help: "Reads a token role."},
 		{Path: "auth/token/roles/{name}", Operation: route.Write, Where: route.OnLeader,
-			Input: field.NewTable(tokenRoleFields()...).Harmless("name", "alias_metadata").WithImplied(namesByGlob),
-			Body:  client.TokenRoleInput{}, Serve: h.writeTokenRole, Check: checkTokenRole,
+			Input: tokenRoleTable, Body: client.TokenRoleInput{}, Serve: h.writeTokenRole, Check: checkTokenRole,
 			Help: "Creates or changes a token role: allowed_policies, " +
 				"disallowed_policies, allowed_policies_glob, disallowed_policies_glob, " +
 				"orphan, renewable, path_suffix, token_period, token_explicit_max_ttl, token_num_uses, token_no_default_policy, " +

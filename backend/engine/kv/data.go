@@ -22,9 +22,10 @@ var (
 		field.Field{Name: "versions", Kind: field.Numbers, Normal: plainNumber, Help: "The numbers of the versions."}).Named("KvVersions")
 	writeFields = field.NewTable(secretPath,
 		field.Field{Name: "data", Kind: field.Object, Help: "The value: a JSON object."},
-		field.Field{Name: "options", Kind: field.Object, Help: "Conditions of the write.", Fields: field.NewTable(
-								field.Field{Name: "cas", Kind: field.Int, Help: "The required number of the latest version; 0: the secret must not exist."})}).
-		Harmless("metadata", "cas").Named("KvSecret") // for cas, see refuseMisplacedCAS
+		field.Field{Name: "options", Kind: field.Object, Help: "Conditions of the write.", Fields: field.NewTable(casField)},
+	).Harmless("metadata", "cas").WithHint(errNoData.Hint).Named("KvSecret") // for cas, see refuseMisplacedCAS
+
+	casField = field.Field{Name: "cas", Kind: field.Int, Help: "The required number of the latest version; 0: the secret must not exist."}
 
 	// These are the fields of responses.
 	deletionFields = []field.Field{
