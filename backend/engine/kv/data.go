@@ -22,10 +22,13 @@ var (
 		field.Field{Name: "versions", Kind: field.Numbers, Normal: plainNumber, Help: "The numbers of the versions."}).Named("KvVersions")
 	writeFields = field.NewTable(secretPath,
 		field.Field{Name: "data", Kind: field.Object, Help: "The value: a JSON object."},
-		field.Field{Name: "options", Kind: field.Object, Help: "Conditions of the write.", Fields: field.NewTable(casField)},
+		field.Field{Name: "options", Kind: field.Object, Help: "Conditions of the write.", Fields: optionFields},
 	).Harmless("metadata", "cas").WithHint(errNoData.Hint).Named("KvSecret") // for cas, see refuseMisplacedCAS
 
-	casField = field.Field{Name: "cas", Kind: field.Int, Help: "The required number of the latest version; 0: the secret must not exist."}
+	// Vault's Go client also sends the method by which it patches.
+	optionFields = field.NewTable(
+		field.Field{Name: "cas", Kind: field.Int, Help: "The required number of the latest version; 0: the secret must not exist."},
+	).Harmless("method")
 
 	// These are the fields of responses.
 	deletionFields = []field.Field{
