@@ -136,9 +136,9 @@ func oldParameterNames(t *testing.T, ask asker) {
 
 	ask("POST", "auth/token/tidy", "", nil, nil).want(202)
 	for _, role := range []string{"auth/" + path + "/role/ci", "auth/token/roles/" + path} {
-		r := ask("POST", role, "", map[string]any{"allowed_policy": "dev"}, nil).want(200)
-		if !strings.Contains(fmt.Sprint(r.strings("warnings")), "allowed_policy") {
-			t.Errorf("%s: got %s, want a warning of allowed_policy", role, r.body)
+		r := ask("POST", role, "", map[string]any{"allowed_policy": "dev"}, nil).want(400)
+		if !strings.Contains(fmt.Sprint(r.strings("errors")), "allowed_policy") {
+			t.Errorf("%s: got %s, want a refusal of allowed_policy", role, r.body)
 		}
 	}
 

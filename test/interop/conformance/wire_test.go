@@ -250,7 +250,7 @@ func TestOldPaths(t *testing.T) {
 		put("renew", map[string]any{"lease_id": id, "increment": 60}).want(200).wantGet("lease_duration", 60)
 		put("renew/"+id, nil).want(200).wantGet("lease_duration", 3600)
 		put("revoke/"+id, map[string]any{"sync": true}).want(204)
-		put("revoke", map[string]any{"lease_id": "no/such"}).want(202)
+		put("revoke", map[string]any{"lease_id": goneLease}).want(202)
 
 		prefixed := issue(t, path+"/b", nil)
 		put("revoke-prefix/"+path+"/b", map[string]any{"sync": true}).want(204)

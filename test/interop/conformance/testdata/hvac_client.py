@@ -211,7 +211,7 @@ def namespaces():
     assert client(namespace="hvac").sys.enable_secrets_engine("lease", path="locks").ok
     lease = client(namespace="hvac").write("locks/a", ttl="1h")["lease_id"]
     same(client(namespace="hvac").sys.read_lease(lease_id=lease)["data"]["namespace_path"], "hvac/")
-    refused(hvac.exceptions.InvalidRequest, client().sys.read_lease, lease_id=lease)
+    same(client().sys.read_lease(lease_id=lease)["data"]["namespace_path"], "hvac/")
     token = client(namespace="hvac").auth.token.create(ttl="1h")["auth"]["client_token"]
     assert client(token, "hvac").is_authenticated() and client(token).is_authenticated()
     client().sys.delete_namespace("hvac")
