@@ -106,7 +106,9 @@ func TestADenyWithAStrayEndIsRefused(t *testing.T) {
 		} {
 			says(t, dead, write(dead), 400, "denies nothing")
 		}
-		for _, list := range []string{"sys/policies/acl/", "database/roles/", "auth/userpass/users/", "kv/shop/", "sys/namespaces/", "database/library/a"} {
+		for _, list := range []string{
+			"sys/policies/acl/", "database/roles/", "auth/userpass/users/", "kv/shop/", "sys/namespaces/", "database/library/a",
+		} {
 			want(t, list, write(list), 204)
 		}
 	})
@@ -174,7 +176,8 @@ func TestATypedBlankPassesOnlyForATextThatRestrictsNothing(t *testing.T) {
 		const path, role = "auth/jwt/role/ci", `"role_type":"jwt","user_claim":"sub","bound_claims":{"owner":"acme"},"token_ttl":"10m"`
 		r, typed := newRigWithMounts(t, "auth/jwt", "auth/approle"), header(client.TypedBlanksHeader, "true")
 
-		for name, spelling := range map[string]string{"bound_subject": "JSON", "token_policies": "token_policies=[]", "num_uses": "num_uses=0"} {
+		spellings := map[string]string{"bound_subject": "JSON", "token_policies": "token_policies=[]", "num_uses": "num_uses=0"}
+		for name, spelling := range spellings {
 			says(t, name, r.root("POST", path, `{`+role+`,"`+name+`":""}`, typed), 400, spelling)
 		}
 		want(t, "a harmless text", r.root("POST", path, `{`+role+`,"token_type":""}`, typed), 204)

@@ -205,7 +205,8 @@ func TestWhatCannotBeALeaseIDOrATokenIsRefused(t *testing.T) {
 		for _, text := range []string{`"` + id + `"`, id[:len(id)-1], "db/creds/app", "v-app-user", id + " " + id, "\n", "jobs" + goneEnd} {
 			want(t, text, r.root("PUT", "sys/leases/revoke", withParam("lease_id", text)), 400, "invalid lease ID")
 		}
-		if got := r.root("PUT", "sys/leases/batch", batchBody(item("revoke", "lease_id", "db"))); !strings.Contains(got.text, `"status":400`) {
+		batch := batchBody(item("revoke", "lease_id", "db"))
+		if got := r.root("PUT", "sys/leases/batch", batch); !strings.Contains(got.text, `"status":400`) {
 			t.Errorf("in a batch: got %s, want 400", got.text)
 		}
 

@@ -30,8 +30,9 @@ func (h *quotaHandlers) readRateQuota(c route.Call) (route.Response, error) {
 	var found *client.RateQuota
 	h.state.Read(func(v *fsm.View) {
 		if q := v.Quota(fsm.RateLimit, c.Captured()); q != nil {
-			found = &client.RateQuota{Type: "rate-limit", Name: q.Name, Path: quotas.Path(v, q), Role: q.Role, Inheritable: new(q.Inheritable),
-				Rate: q.Rate, Interval: int64(q.Interval / time.Second), BlockInterval: int64(q.BlockInterval / time.Second),
+			found = &client.RateQuota{Type: "rate-limit", Name: q.Name, Path: quotas.Path(v, q), Role: q.Role,
+				Inheritable: new(q.Inheritable),
+				Rate:        q.Rate, Interval: int64(q.Interval / time.Second), BlockInterval: int64(q.BlockInterval / time.Second),
 				GroupBy: q.GroupBy, SecondaryRate: q.SecondaryRate, Cluster: q.Cluster, Additive: q.Additive}
 		}
 	})

@@ -77,9 +77,10 @@ func (p *Policy) outrankedDenies(placeOf func(path string) Place) (flaws []Flaw)
 				continue
 			}
 			flaws = append(flaws, Flaw{
-				Problem: fmt.Sprintf("%s denies nothing below %s, because %q takes precedence", r.describe(), route[1:], shorten(grant.pattern)),
-				Remedy:  fmt.Sprintf("deny %q too", meant.pattern),
-				Place:   place,
+				Problem: fmt.Sprintf("%s denies nothing below %s, because %q takes precedence",
+					r.describe(), route[1:], shorten(grant.pattern)),
+				Remedy: fmt.Sprintf("deny %q too", meant.pattern),
+				Place:  place,
 			})
 		}
 	}

@@ -71,7 +71,8 @@ waits for them and fails if one is left: leasehold lease revoke -sync -search -a
 		case !self && !accessor && mode != "path" && accessorForm.MatchString(strings.TrimSpace(args[0])):
 			return kit.Failed(kit.Missed("nothing was revoked: this is an accessor, not a token", "adding -accessor"), "revoking token")
 		case !self && mode != "path" && lease.CheckID(strings.TrimSpace(args[0])) == nil:
-			return kit.Failed(kit.Missed("nothing was revoked: this is a lease ID, not a token", `"leasehold lease revoke"`), "revoking token")
+			missed := kit.Missed("nothing was revoked: this is a lease ID, not a token", `"leasehold lease revoke"`)
+			return kit.Failed(missed, "revoking token")
 		default:
 			fmt.Fprintln(out.Stderr, "Nothing was revoked: there is no such token.")
 			return nil
