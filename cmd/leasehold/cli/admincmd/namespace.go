@@ -213,8 +213,8 @@ shows the number of leases and asks first, unless -yes is given.`,
 		case err != nil:
 			return kit.Failed(err, "deleting namespace")
 
-		// The server responds without an error, and without a job or a status, if the namespace does not exist.
-		case ended.Job() == "" && ended.WrapInfo == nil && ended.Data["status"] == nil:
+		// The server responds with a warning, and without a job or a status, if the namespace does not exist.
+		case len(ended.Warnings) > 0 && ended.Job() == "" && ended.WrapInfo == nil && ended.Data["status"] == nil:
 			missed := kit.Missed("nothing was deleted: the namespace does not exist", `"leasehold namespace list"`)
 			return kit.Failed(missed, "deleting namespace")
 
