@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -151,23 +150,4 @@ func (c *connection) warnOfForeignOptions(in *field.Reader) []string {
 		return nil
 	}
 	return []string{"these parameters have no effect, since only " + products + " use them: " + strings.Join(names, ", ")}
-}
-
-// findDefects reports the connections that refuseIdleRestrictions refuses. It is Spec.FindDefects.
-func (b *Backend) findDefects(store backend.Store) (found []backend.Defect) {
-	// What cannot be read fails wherever it is used, and is not reported here.
-	names, _ := connections.Names(store)
-	for _, name := range names {
-		c, _, err := b.dialects.loadConnection(store, name)
-		if c == nil || err != nil || c.dialect() == nil {
-			continue
-		}
-
-		if err := c.refuseIdleRestrictions(); err != nil {
-			found = append(found, backend.Defect{
-				Path: "config/" + name, What: "has a restriction that is not enforced", Remedy: err.Error(),
-			})
-		}
-	}
-	return found
 }
