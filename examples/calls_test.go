@@ -28,9 +28,9 @@ func TestCalls(t *testing.T) {
 			want int
 			held int // the number of existing things afterwards
 		}{
-			{thing("revoke", "lh-a-never", 3), 404, 0},
+			{thing("revoke", "lh-a-never", 3), 410, 0},
 			{thing("issue", "lh-a-never", 2), 409, 0}, // revoked before the issue call arrived
-			{thing("renew", "lh-a-1", 4), 404, 0},
+			{thing("renew", "lh-a-1", 4), 410, 0},
 			{thing("issue", "lh-a-1", 5), 200, 1},
 			{thing("issue", "lh-a-1", 5), 200, 1}, // the response was lost
 			{thing("issue", "lh-a-1", 6), 200, 1},
@@ -41,8 +41,8 @@ func TestCalls(t *testing.T) {
 			{thing("renew", "lh-a-1", 7), 200, 3},
 			{thing("revoke", "lh-a-1", 6), 409, 3},
 			{thing("revoke", "lh-a-1", 8), 200, 2},
-			{thing("revoke", "lh-a-1", 8), 404, 2},
-			{thing("renew", "lh-a-1", 9), 404, 2},
+			{thing("revoke", "lh-a-1", 8), 410, 2},
+			{thing("renew", "lh-a-1", 9), 410, 2},
 			{thing("issue", "lh-a-1", 7), 409, 2},
 			{thing("explode", "lh-a-2", 9), 400, 2},
 			{thing("revoke", "lh-a-2", 9), 200, 1},

@@ -153,7 +153,7 @@ func act(c call, now time.Time) (int, object) {
 
 	// The account was already revoked, or never created.
 	case !there:
-		return http.StatusNotFound, object{}
+		return http.StatusGone, object{}
 
 	case c.Action == "renew":
 		a.end = c.End

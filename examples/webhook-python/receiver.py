@@ -63,7 +63,7 @@ def act_on(thing, name, call):
         ACCOUNTS[name] = {"created": created, "password": new_password(), "end": call["expire_time"]}
         return 200, {"data": {"login": name, "password": ACCOUNTS[name]["password"]}}
     if account is None:
-        return 404, {}  # already revoked, or never created
+        return 410, {}  # already revoked, or never created
     if action == "renew":
         ACCOUNTS[name] = {**account, "end": call["expire_time"]}
     elif action == "revoke":

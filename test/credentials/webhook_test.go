@@ -67,7 +67,7 @@ func (a *accounts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.passwords[call.Name] = rand.Text()
 		fmt.Fprintf(w, `{"data":{"username":%q,"password":%q}}`, call.Name, a.passwords[call.Name])
 	case a.passwords[call.Name] == "":
-		w.WriteHeader(http.StatusNotFound)
+		w.WriteHeader(http.StatusGone)
 	case call.Action == "revoke":
 		delete(a.passwords, call.Name)
 	}

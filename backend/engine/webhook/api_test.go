@@ -251,7 +251,7 @@ func TestPrepare(t *testing.T) {
 }
 
 func TestDevServerMayCallLoopbackWithoutAList(t *testing.T) {
-	srv := startPlain(t, dialtest.New(t), http.NotFoundHandler())
+	srv := startPlain(t, dialtest.New(t), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	m := newMount(t, webhook.Options{})
 	if _, err := m.handle(backend.Write, "roles/ci", roleAt(srv.URL)); err == nil {
 		t.Error("without -dev: got no error")

@@ -157,7 +157,7 @@ func (b *Backend) send(
 // all the same, so that the connection can be used again. It returns an error only if ctx ends while it waits for the budget.
 func (received *response) read(ctx context.Context, budget *fair.Limit, resp *http.Response, action string, limit int) error {
 	switch {
-	case classifyStatus(received.status) != accepted:
+	case received.class() != accepted:
 		limit = min(limit, maxErrorBody)
 	case action == revoke && (resp.ContentLength < 0 || resp.ContentLength > maxErrorBody):
 		return nil

@@ -176,7 +176,7 @@ func (b *Backend) ask(ctx context.Context, cfg *config, k *leaseData, url string
 	}
 	defer resp.release()
 
-	if class := classifyStatus(resp.status); class != accepted {
+	if class := resp.class(); class != accepted {
 		return nil, resp.fault(inventory, class, k)
 	}
 

@@ -139,7 +139,7 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 }
 
 // warnMoved warns about leases whose revocation now calls another URL. If the service there does not know their objects, it
-// returns 404, which counts as destroyed. before is the former role, nil if there was none.
+// returns 410, which counts as destroyed. before is the former role, nil if there was none.
 func (r *role) warnMoved(req *backend.Request, name string, before *role) []string {
 	if before == nil || before.RevokeURL == r.RevokeURL || req.Live == nil {
 		return nil
@@ -150,7 +150,7 @@ func (r *role) warnMoved(req *backend.Request, name string, before *role) []stri
 		return nil
 	}
 	return []string{fmt.Sprintf("leases of this role that are destroyed at the new revoke_url from now on: %d. "+
-		"A 404 from there counts as destroyed: make sure that the service knows the objects that were created earlier", n)}
+		"A 410 from there counts as destroyed: make sure that the service knows the objects that were created earlier", n)}
 }
 
 // deleteRole deletes a role. It first records the role's last state, for as long as its leases may live and deletedExtra more, since their

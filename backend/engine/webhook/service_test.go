@@ -152,14 +152,14 @@ func (s *service) work(action, name string, expire time.Time, half bool) int {
 		th.account, th.grants, th.until = true, !half, expire
 	case "renew":
 		if th == nil {
-			return http.StatusNotFound
+			return http.StatusGone
 		}
 		if !half {
 			th.until = expire
 		}
 	case "revoke":
 		if th == nil {
-			return http.StatusNotFound
+			return http.StatusGone
 		}
 		th.grants = false
 		if !half {

@@ -23,15 +23,21 @@ const (
 	refused                     // permanent: a retry does not help
 )
 
-// classifyStatus implements the table of docs/engines/webhook.md. Other status codes count as failed, because they prove nothing.
-func classifyStatus(status int) statusClass {
-	switch status {
+// class implements the table of docs/engines/webhook.md. Other status codes count as failed, because they prove nothing.
+func (resp *response) class() statusClass {
+	switch resp.status {
 	case http.StatusOK, http.StatusNoContent:
 		return accepted
-	case http.StatusNotFound, http.StatusGone:
+	case http.StatusGone:
 		return absent
 	case http.StatusBadRequest, http.StatusForbidden, http.StatusUnprocessableEntity:
 		return refused
+
+	// A proxy without a route to the service sends 404 too, but not with the body {}.
+	case http.StatusNotFound:
+		if fields, err := resp.object(); err == nil && len(resp.body) > 0 && len(fields) == 0 {
+			return absent
+		}
 	}
 	return failed
 }
@@ -75,7 +81,7 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 	}
 	defer resp.share.ReleaseWithResult(ctx)
 
-	if class := classifyStatus(resp.status); class != accepted {
+	if class := resp.class(); class != accepted {
 		return nil, resp.fault(issue, class, k)
 	}
 
@@ -128,7 +134,7 @@ func (b *Backend) Renew(ctx context.Context, r *backend.Renewal) (time.Duration,
 	}
 	defer resp.release()
 
-	if class := classifyStatus(resp.status); class != accepted {
+	if class := resp.class(); class != accepted {
 		return 0, resp.fault(renew, class, k)
 	}
 
@@ -171,8 +177,13 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	}
 	defer resp.release()
 
+	// If the issue call went to a path that does not exist, so does this one, and its clean-up would never end.
+	if d.Rollback && resp.status == http.StatusNotFound {
+		return nil
+	}
+
 	// An object that the service does not know counts as destroyed. A refusal makes the lease irrevocable at once.
-	switch classifyStatus(resp.status) {
+	switch resp.class() {
 	case accepted, absent:
 		return nil
 	case refused:
@@ -237,7 +248,7 @@ func misunderstood(action string, err error, k *leaseData) error {
 func (resp *response) fault(action string, class statusClass, k *leaseData) error {
 	e := &lease.Error{
 		Code:    lease.Upstream,
-		Message: fmt.Sprintf("the service responded with %s to %s%s", statusText(resp.status), action, remedy(resp.status)),
+		Message: fmt.Sprintf("the service responded with %s to %s%s", statusText(resp.status), action, resp.remedy(action)),
 		Err:     resp.explain(action, class, k),
 	}
 	if words := resp.userMessage(k); words != "" {
@@ -261,7 +272,7 @@ func (resp *response) fault(action string, class statusClass, k *leaseData) erro
 // of a failed issue is left out, because it may contain the secret of a half-created object, which is not known here. If the issue was
 // refused, nothing was created, and the body is included.
 func (resp *response) explain(action string, class statusClass, k *leaseData) error {
-	text := fmt.Sprintf("%s: %s responded with %s%s", action, resp.host, statusText(resp.status), remedy(resp.status))
+	text := fmt.Sprintf("%s: %s responded with %s%s", action, resp.host, statusText(resp.status), resp.remedy(action))
 	if len(resp.body) > 0 && (action != issue || class == refused) {
 		text += ": " + string(resp.body)
 	}
@@ -285,10 +296,12 @@ func (resp *response) userMessage(k *leaseData) string {
 
 // remedy returns a hint for the author of the service if the status is a likely mistake, otherwise "". The hint continues a sentence that
 // ends with the status.
-func remedy(status int) string {
-	switch {
-	case classifyStatus(status) != failed:
+func (resp *response) remedy(action string) string {
+	switch status := resp.status; {
+	case resp.class() != failed:
 		return ""
+	case status == http.StatusNotFound && (action == revoke || action == renew):
+		return ", which may come from a proxy: the service must return 410 for an object that is gone"
 	case status >= 200 && status < 300:
 		return ", but only 200 and 204 mean success"
 	case status >= 300 && status < 400:

@@ -127,10 +127,10 @@ func TestStatusTable(t *testing.T) {
 		issue, renew, revoke string
 	}{
 		{[]int{200, 204}, ok, ok, ok},
-		{[]int{404, 410}, upstream, refused, ok},
+		{[]int{410}, upstream, refused, ok},
 		{[]int{400, 403, 422}, final, refused, permanent},
 		{[]int{408, 425, 429, 500, 502, 503, 504, 599}, upstream, upstream, retried},
-		{[]int{201, 202, 206, 301, 302, 307, 308, 401, 405, 409, 418}, upstream, upstream, retried},
+		{[]int{201, 202, 206, 301, 302, 307, 308, 401, 404, 405, 409, 418}, upstream, upstream, retried},
 	}
 
 	for _, test := range tests {
@@ -158,6 +158,40 @@ func TestStatusTable(t *testing.T) {
 			if got, want := backend.IsStale(err), status == http.StatusConflict; got != want {
 				t.Errorf("revoke got the status %d: the fencing index counts as outdated: %t, want %t", status, got, want)
 			}
+		}
+	}
+}
+
+// A proxy without a route to the service sends 404, while the object lives on.
+func TestA404IsProofOnlyWithAnEmptyObject(t *testing.T) {
+	for body, isProof := range map[string]bool{
+		"{}": true, "{ }\n": true,
+		"": false, "\n": false, "null": false, "[]": false, "{}{}": false, "404 page not found\n": false,
+		"<html><h1>404 Not Found</h1></html>": false, `{"message": "no Route matched with those values"}`: false,
+	} {
+		m := responding(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusNotFound)
+			io.WriteString(w, body)
+		})
+		internal := m.prepare("ci", nil).Internal
+
+		switch err := m.engine.Destroy(t.Context(), m.destruction(internal)); {
+		case (err == nil) != isProof:
+			t.Errorf("revoke with the body %q: got %v, want success: %t", body, err, isProof)
+		case backend.IsPermanent(err):
+			t.Errorf("revoke with the body %q: got the permanent error %v, want a retry", body, err)
+		case err != nil && !strings.Contains(err.Error(), "must return 410"):
+			t.Errorf("revoke with the body %q: got %v, want it to name 410", body, err)
+		}
+
+		if _, err := m.engine.Renew(t.Context(), m.renewal(internal)); errors.Is(err, backend.ErrRefused) != isProof {
+			t.Errorf("renew with the body %q: got %v, want an end of renewals: %t", body, err, isProof)
+		}
+
+		cleanUp := m.destruction(internal)
+		cleanUp.Rollback = true
+		if err := m.engine.Destroy(t.Context(), cleanUp); err != nil {
+			t.Errorf("the clean-up of a failed issue with the body %q: got %v, want success", body, err)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func (h *hanging) measure(cmd *cobra.Command) error {
 func (h *hanging) hangingMount() string { return h.mount + "-hanging" }
 
 // serve starts the target, and enables a webhook mount for it. The target lets requests to issue hang until release is called. It responds
-// to them then, and to all others at once, with 404.
+// to them then, and to all others at once, with 410.
 func (h *hanging) serve() (release func(), err error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -109,7 +109,7 @@ func (h *hanging) serve() (release func(), err error) {
 			case <-r.Context().Done():
 			}
 		}
-		w.WriteHeader(http.StatusNotFound)
+		w.WriteHeader(http.StatusGone)
 	}))
 
 	c, err := h.control()

@@ -100,7 +100,7 @@ func (m *Model) change(c call, by target.Call) (status int, body any) {
 		a.password, a.end = m.newPassword(), c.End
 		body = object{"data": object{"login": c.Name, "password": a.password}}
 	case a == nil:
-		return http.StatusNotFound, nil
+		return http.StatusGone, nil
 	case c.Action == "renew":
 		a.end = c.End
 	case c.Action == "revoke":

@@ -45,15 +45,15 @@ var contract = map[string]func(*service){
 		s.wantPage("lh-twice", "", 9, false, "lh-twice-a")
 	},
 	"what does not exist is neither renewed nor revoked": func(s *service) {
-		s.call(forLease("renew", "lh-gone-a", 1), 404)
+		s.call(forLease("renew", "lh-gone-a", 1), 410)
 		s.call(forLease("issue", "lh-gone-a", 2), 200)
 		s.call(forLease("revoke", "lh-gone-a", 3), 200)
-		s.call(forLease("revoke", "lh-gone-a", 3), 404)
-		s.call(forLease("renew", "lh-gone-a", 4), 404)
+		s.call(forLease("revoke", "lh-gone-a", 3), 410)
+		s.call(forLease("renew", "lh-gone-a", 4), 410)
 		s.wantPage("lh-gone", "", 9, false)
 	},
 	"outdated calls change nothing": func(s *service) {
-		s.call(forLease("revoke", "lh-fenced-a", 5), 404)
+		s.call(forLease("revoke", "lh-fenced-a", 5), 410)
 		s.call(forLease("issue", "lh-fenced-a", 4), 409)
 		s.call(forLease("issue", "lh-fenced-b", 4), 200)
 		s.call(forLease("renew", "lh-fenced-b", 3), 409)

@@ -39,7 +39,7 @@ func TestALateIssueAfterARestart(t *testing.T) {
 	for ignore, want := range map[bool]int{false: 409, true: 200} {
 		kind(webhook.Options{IgnoreFencing: ignore}).Run(t, func(t *testing.T, r *hosttest.Rig) {
 			s := serviceOf(t, r)
-			s.call(forLease("revoke", "lh-late-a", 2), 404)
+			s.call(forLease("revoke", "lh-late-a", 2), 410)
 			r.Model.Stop(hosttest.Node, true)
 			r.Model.Start(hosttest.Node)
 			s.call(forLease("issue", "lh-late-a", 1), want)
