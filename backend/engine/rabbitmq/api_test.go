@@ -52,6 +52,7 @@ func TestWrongInputIsRefused(t *testing.T) {
 		{"config/rotate-root", nil, "config/connection is missing"},
 		{"config/lease", params{"ttl": "2h", "max_ttl": "1h"}, "longer than max_ttl"},
 		{role, params{"tags": " ,", "vhosts": "{}"}, "both tags and vhosts not specified"},
+		{role, params{"tags": "management,protected"}, "remove that tag"},
 		{role, params{"vhosts": "{"}, "vhosts"},
 		{role, params{"vhosts": `{"/": ".*"}`}, "send an object"},
 		{role, params{"vhosts": `{"..": {}}`}, "cannot be the name"},
@@ -72,10 +73,27 @@ func TestWrongInputIsRefused(t *testing.T) {
 	wantError(t, err, lease.Invalid, "unknown role: none")
 }
 
+func TestAStoredRoleWithTheTagProtectedIsADefect(t *testing.T) {
+	m := newMount(t)
+	m.write("config/connection", offline(nil))
+	m.write("roles/fine", params{"tags": "management"})
+	must(t, m.store.Put(t.Context(), "role/old", []byte(`{"tags": "management,protected"}`)))
+
+	if got := m.engine.FindDefects(m.store); len(got) != 1 || got[0].Path != "roles/old" {
+		t.Errorf("got the defects %v, want one of roles/old", got)
+	}
+	_, err := m.engine.Prepare(t.Context(), m.request(backend.Read, "creds/old", nil))
+	wantError(t, err, lease.Invalid, "remove that tag")
+
+	m.write("roles/old", params{"tags": "management"})
+	if got := m.engine.FindDefects(m.store); len(got) != 0 {
+		t.Errorf("after a write without the tag: got the defects %v, want none", got)
+	}
+}
+
 func TestAdvice(t *testing.T) {
 	m := newMount(t)
 	for want, got := range map[string]string{
-		"plain http":              m.write("config/connection", offline(params{"connection_uri": "http://broker.invalid"})),
 		"users that outlive":      m.write("roles/a", params{"tags": "management,administrator"}),
 		"shovels":                 m.write("roles/b", params{"tags": "policymaker"}),
 		`"shop" is not in vhosts`: m.write("roles/c", params{"tags": "management", "vhost_topics": `{"shop": {}}`}),

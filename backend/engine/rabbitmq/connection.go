@@ -109,9 +109,6 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, _ s
 			}
 		}
 
-		if u, _ := url.Parse(c.URI); u.Scheme == "http" && !outgoing.IsLoopback(u.Hostname()) {
-			advice = append(advice, "connection_uri is plain http: the account's password is sent unencrypted")
-		}
 		resp = backend.Advised(warnings, append(advice, ofPolicy...))
 		return nil
 	})
@@ -177,8 +174,8 @@ func normalURI(text string) string {
 	return text
 }
 
-// checkURI returns an error unless text can be the URL of a management API. It allows plain http, because that is how most brokers offer
-// the API.
+// checkURI returns an error unless text can be the URL of a management API. The scheme is never guessed, so plain http is always a
+// choice.
 func checkURI(text string) error {
 	const example = "send one such as https://rabbitmq.example.com:15671"
 	u, err := url.Parse(text)

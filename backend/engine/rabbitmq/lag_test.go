@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/rabbitmq/rabbittest"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -61,13 +60,4 @@ func TestTheCheckNamesAMissingExchangeIfTheBrokerNeedsIt(t *testing.T) {
 	if err != nil {
 		wantError(t, err, lease.Upstream, "declare it")
 	}
-}
-
-func TestNoUserIsIssuedThatCouldNotBeDeleted(t *testing.T) {
-	m := connected(t)
-	if got := m.write("roles/app", params{"tags": "management,protected"}); !strings.Contains(got, "cannot be deleted") {
-		t.Errorf("got the warnings %q, want one about the tag", got)
-	}
-	_, err := m.engine.Prepare(t.Context(), m.request(backend.Read, "creds/app", nil))
-	wantError(t, err, lease.Invalid, "remove that tag")
 }

@@ -44,7 +44,7 @@ func (b *Backend) Spec() *backend.Spec {
 		Roles:  roles.Names,
 		Target: b, Limits: limitsOf, Inventory: b.Inventory, Accounts: b, Probe: b.probe, Close: b.clients.close,
 		Tasks:    []backend.Task{{Name: "confirm the password", Timeout: rotateTimeout, Run: b.confirmPassword}},
-		Rotators: []backend.Rotator{b.rootRotator()},
+		Rotators: []backend.Rotator{b.rootRotator()}, FindDefects: findDefects,
 	}
 }
 

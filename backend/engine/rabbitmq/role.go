@@ -79,6 +79,10 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 
 		r.read(in)
 		r.check(in)
+		if in.Err() == nil && r.isProtected() {
+			return errProtected
+		}
+
 		resp = backend.Advised(nil, r.advice())
 		return in.Err()
 	})
@@ -127,16 +131,29 @@ func (g *grant) check(in *field.Reader) {
 	}
 }
 
-const (
-	protectedTag  = "protected"
-	protectedHarm = "tags: from RabbitMQ 4.2 on, a user with the tag protected cannot be deleted, so none is issued: remove that tag"
-)
+var errProtected = lease.Unsafef("tags: from RabbitMQ 4.2 on, a user with the tag protected cannot be deleted: remove that tag")
+
+// isProtected reports whether the grant's users would be protected from deletion.
+func (g *grant) isProtected() bool { return slices.Contains(splitTags(g.Tags), "protected") }
+
+// findDefects returns the stored roles that a write would refuse. It is Spec.FindDefects.
+func findDefects(store backend.Store) (defects []backend.Defect) {
+	names, _ := roles.Names(store)
+	for _, name := range names {
+		if r, _ := roles.Get(store, name); r != nil && r.isProtected() {
+			defects = append(defects, backend.Defect{
+				Path:   "roles/" + name,
+				What:   "issues nothing, because a user with the tag protected cannot be deleted",
+				Remedy: "write the role without that tag",
+			})
+		}
+	}
+	return defects
+}
 
 // advice warns of settings that are valid but rarely intended.
 func (g *grant) advice() (advice []string) {
 	switch tags := splitTags(g.Tags); {
-	case slices.Contains(tags, protectedTag):
-		advice = append(advice, protectedHarm)
 	case slices.Contains(tags, "administrator"):
 		advice = append(advice, "tags: an administrator can create users that outlive the lease")
 	case slices.Contains(tags, "policymaker"):

@@ -30,8 +30,8 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 	if r == nil {
 		return nil, lease.Errorf(lease.Invalid, "unknown role: %s", field.CleanText(name)).WithHint("%s", req.HintOfRoles())
 	}
-	if slices.Contains(splitTags(r.Tags), protectedTag) {
-		return nil, lease.Errorf(lease.Invalid, protectedHarm)
+	if r.isProtected() {
+		return nil, errProtected
 	}
 
 	c, err := loadConnection(req.Store)
