@@ -56,22 +56,15 @@ func TestConfigRoot(t *testing.T) {
 			map[string]any{"username_template": "{{.DisplayName}}", "max_retries": "5", "sts_endpoint": "http://[::1]:4566"})
 		want := map[string]any{
 			"access_key": m.server.Key.ID, "region": "eu-central-1", "iam_endpoint": m.server.URL, "sts_endpoint": "http://[::1]:4566",
-			"max_retries": 5, "username_template": "{{.DisplayName}}", "disable_automated_rotation": false,
+			"sts_region": "", "max_retries": 5, "username_template": "{{.DisplayName}}", "disable_automated_rotation": false,
 		}
 		if got := m.read("config/root"); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %v, want %v", got, want)
 		}
 
-		resp, err := m.handle(backend.Write, "config/root", map[string]any{"iam_endpoint": "http://iam.example.com", "what": 1})
-		switch {
-		case err != nil:
-			t.Errorf("plain http: %v", err)
-		case resp == nil:
-			t.Error("plain http: got no response, want warnings")
-		case len(resp.Warnings) != 1:
-			t.Errorf("plain http: warnings = %q, want one", resp.Warnings)
-		case !strings.Contains(resp.Warnings[0], "plain http"):
-			t.Errorf("plain http: first warning = %q, want it to name plain http", resp.Warnings[0])
+		resp, err := m.handle(backend.Write, "config/root", map[string]any{"iam_endpoint": "http://iam.example.com"})
+		if err != nil || resp != nil {
+			t.Errorf("plain http that is written out: got %v, %v, want no response", resp, err)
 		}
 
 		for _, test := range []struct {
@@ -82,6 +75,8 @@ func TestConfigRoot(t *testing.T) {
 			{map[string]any{"access_key": "", "secret_key": "x"}, "belong together"},
 			{map[string]any{"access_key": "a b", "secret_key": "x"}, "access_key: is not a valid key"},
 			{map[string]any{"region": "eu central"}, "region: "},
+			{map[string]any{"sts_region": "eu central"}, "sts_region: "},
+			{map[string]any{"sts_endpoint": "sts.example.com:443"}, "sts_endpoint: is not a server URL"},
 			{map[string]any{"iam_endpoint": "ftp://x"}, "iam_endpoint: "},
 			{map[string]any{"sts_endpoint": "https://u:p@x"}, "sts_endpoint: contains a user"},
 			{map[string]any{"sts_endpoint": "https://u.invalid:12/p@x"}, "sts_endpoint: contains a user, a query"},

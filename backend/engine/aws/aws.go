@@ -88,7 +88,7 @@ func (b *Backend) routes() []backend.Route {
 			Help: "Reads the account and the endpoints, without the secret key."},
 		{Path: "config/root", Operation: backend.Write, Input: rootFields, Serve: writeRoot, Stores: rootConfig.Prefix, Connection: true,
 			Help: "Sets the key that manages the account, and the endpoints: access_key, secret_key, region, iam_endpoint, " +
-				"sts_endpoint, max_retries, username_template."},
+				"sts_endpoint, sts_region, max_retries, username_template."},
 		{Path: "config/rotate-root", Operation: backend.Write, Output: accessKeyField, Serve: b.rotateRoot, ChangesAccount: true,
 			Help: "Replaces the key with a new one, whose secret is not shown."},
 		{Path: "config/lease", Operation: backend.Read, Output: limitsFields, Serve: readLimits, Help: "Reads the TTL of IAM users."},

@@ -1,6 +1,7 @@
 package aws
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -190,7 +191,10 @@ func (c *clients) newClient(ctx context.Context, r *root, signer identity) (*cli
 
 	return &client{
 		iam: iam.NewFromConfig(conf, func(o *iam.Options) { o.BaseEndpoint = orNil(r.IAMEndpoint, o.BaseEndpoint) }),
-		sts: sts.NewFromConfig(conf, func(o *sts.Options) { o.BaseEndpoint = orNil(r.STSEndpoint, o.BaseEndpoint) }),
+		sts: sts.NewFromConfig(conf, func(o *sts.Options) {
+			o.BaseEndpoint = orNil(r.STSEndpoint, o.BaseEndpoint)
+			o.Region = cmp.Or(r.STSRegion, o.Region)
+		}),
 	}, nil
 }
 

@@ -22,9 +22,10 @@ var (
 			Help: "The URL of the IAM service; default: that of AWS."},
 		field.Field{Name: "sts_endpoint", Normal: strings.TrimSpace, Kind: field.Text,
 			Help: "The URL of the STS service; default: that of AWS."},
+		field.Field{Name: "sts_region", Normal: strings.TrimSpace, Kind: field.Text, Help: "The region of STS; default: region."},
 		field.Field{Name: "username_template", Normal: strings.TrimSpace, Kind: field.Text, Help: "The template for user names."},
 		field.Field{Name: "max_retries", Null: sdkRetries, Kind: field.Int, Help: "The maximum number of retries of a call."},
-	).With(rotation.Fields...).Harmless("sts_region", "sts_fallback_endpoints", "sts_fallback_regions").Named("AwsRoot")
+	).With(rotation.Fields...).Harmless("sts_fallback_endpoints", "sts_fallback_regions").Named("AwsRoot")
 
 	accessKeyField = field.NewTable(rootFields.Pick("access_key")...).Named("AwsKey")
 	limitsFields   = field.NewTable(

@@ -127,11 +127,33 @@ func merge(documents []string) (string, error) {
 		}
 	}
 
+	for i, statement := range all.Statement {
+		var err error
+		if all.Statement[i], err = withoutSid(statement); err != nil {
+			return "", notMerged(err)
+		}
+	}
+
 	merged, err := field.FormatJSON(all)
 	if err != nil {
 		return "", notMerged(err)
 	}
 	return string(merged), nil
+}
+
+// withoutSid removes the label of a statement. It grants nothing, and AWS refuses a policy in which two statements have the same, as those
+// from its console often do.
+func withoutSid(statement json.RawMessage) (json.RawMessage, error) {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(statement, &fields); err != nil {
+		return nil, err
+	}
+	if _, ok := fields["Sid"]; !ok {
+		return statement, nil
+	}
+
+	delete(fields, "Sid")
+	return field.FormatJSON(fields)
 }
 
 // notMerged returns the error for a policy document that cannot be read.

@@ -22,6 +22,9 @@ func (r *root) nodeUses() []backend.NodeUse {
 
 	// The region selects the endpoints that are not set.
 	where := "AWS in " + cmp.Or(r.Region, "the nodes' region")
+	if r.STSRegion != "" {
+		where += ", sts_region " + r.STSRegion
+	}
 	for _, e := range r.endpoints() {
 		if *e.text != "" {
 			where += fmt.Sprintf(", %s %s", e.name, *e.text)

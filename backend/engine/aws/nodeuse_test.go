@@ -48,7 +48,8 @@ func TestT33_ATenantKeepsTheCredentialsThatItWasGiven(t *testing.T) {
 	m.TenantMay("roles/deploy", fields{"policy_arns": []any{}, "iam_tags": fields{}, "default_sts_ttl": "20m", "max_sts_ttl": "2h"})
 
 	for _, change := range []fields{
-		{"region": "us-west-2"}, {"sts_endpoint": "https://example.com"}, {"iam_endpoint": "https://example.com"},
+		{"region": "us-west-2"}, {"sts_region": "us-west-2"},
+		{"sts_endpoint": "https://example.com"}, {"iam_endpoint": "https://example.com"},
 	} {
 		m.TenantMayNot("config/root", change)
 	}

@@ -25,6 +25,9 @@ const (
 	sdkRetries    = -1          // the max_retries that stands for the default of the SDK
 )
 
+// stsRegionLevel is the feature level for sts_region, which an older leader would ignore, and drop when it rotates the key.
+const stsRegionLevel = 16
+
 // rootKey is both the path of the config and its key in the store.
 const rootKey = "config/root"
 
@@ -40,6 +43,7 @@ type root struct {
 	Region       string        `json:"region,omitempty"`        // the region; see newClient for the default
 	IAMEndpoint  string        `json:"iam_endpoint,omitempty"`  // the URL of IAM; empty for the SDK's default
 	STSEndpoint  string        `json:"sts_endpoint,omitempty"`  // the URL of STS; empty for the SDK's default
+	STSRegion    string        `json:"sts_region,omitempty"`    // the region of STS; empty for Region
 	MaxRetries   int           `json:"max_retries"`             // how often a call is retried, or sdkRetries
 	NameTemplate string        `json:"name_template,omitempty"` // the field username_template
 	Written      field.Written `json:"written,omitempty"`       // the texts as they were sent, where that differs
@@ -95,7 +99,7 @@ func readRoot(_ context.Context, req *backend.Request, _ string) (*backend.Respo
 
 	return &backend.Response{Data: r.Written.Show(r.Schedule.ShowRoot(map[string]any{
 		"access_key": r.AccessKey, "region": r.Region, "iam_endpoint": r.IAMEndpoint, "sts_endpoint": r.STSEndpoint,
-		"max_retries": r.MaxRetries, "username_template": r.NameTemplate,
+		"sts_region": r.STSRegion, "max_retries": r.MaxRetries, "username_template": r.NameTemplate,
 	}))}, nil
 }
 
@@ -116,6 +120,12 @@ func writeRoot(ctx context.Context, req *backend.Request, _ string) (*backend.Re
 		}
 		if warnings, err = r.edit(req, in); err != nil {
 			return err
+		}
+
+		if r.STSRegion != "" {
+			if err := req.RequireLevel(ctx, stsRegionLevel); err != nil {
+				return err
+			}
 		}
 
 		// granted is not empty if the root namespace lets a namespace's mount use the nodes' credentials. More has to be done only if the
@@ -146,12 +156,6 @@ func (r *root) edit(req *backend.Request, in *field.Reader) ([]string, error) {
 	r.check(in)
 	if err := in.Err(); err != nil {
 		return nil, err
-	}
-
-	for _, e := range r.endpoints() {
-		if u, err := url.Parse(*e.text); err == nil && u.Scheme == "http" && !loopback(u.Hostname()) {
-			warnings = append(warnings, e.name+" is plain http: the credentials that AWS returns can be read in transit")
-		}
 	}
 
 	if req.Live != nil && before != "" && r.AccessKey != before {
@@ -192,6 +196,7 @@ func (r *root) read(in *field.Reader) (warnings []string) {
 	field.Update(in, "region", &r.Region)
 	field.Update(in, "iam_endpoint", &r.IAMEndpoint)
 	field.Update(in, "sts_endpoint", &r.STSEndpoint)
+	field.Update(in, "sts_region", &r.STSRegion)
 	field.Update(in, "username_template", &r.NameTemplate)
 	r.Written = r.Written.Update(in)
 	field.Update(in, "max_retries", &r.MaxRetries)
@@ -215,8 +220,10 @@ func (r *root) check(in *field.Reader) {
 		}
 	}
 
-	if r.Region != "" && !regionText.MatchString(r.Region) {
-		in.Failf("region: %q is not a valid region: expected something like eu-central-1", field.CleanText(r.Region))
+	for name, text := range map[string]string{"region": r.Region, "sts_region": r.STSRegion} {
+		if text != "" && !regionText.MatchString(text) {
+			in.Failf("%s: %q is not a valid region: expected something like eu-central-1", name, field.CleanText(text))
+		}
 	}
 	for _, e := range r.endpoints() {
 		if err := checkEndpoint(*e.text); err != nil {
@@ -245,8 +252,8 @@ func (r *root) endpoints() []endpoint {
 	return []endpoint{{"iam_endpoint", &r.IAMEndpoint}, {"sts_endpoint", &r.STSEndpoint}}
 }
 
-// checkEndpoint returns an error unless text is empty or the URL of a server. Plain http is allowed, and edit warns about it unless the
-// host is loopback.
+// checkEndpoint returns an error unless text is empty or the URL of a server. The scheme is never guessed, so plain http is
+// always a choice.
 func checkEndpoint(text string) error {
 	if text == "" {
 		return nil
@@ -265,9 +272,4 @@ func checkEndpoint(text string) error {
 		return errors.New("contains a user, a query or a fragment: leave them out")
 	}
 	return nil
-}
-
-// loopback reports whether a host looks like this machine. It judges by the text alone, and decides only about a warning.
-func loopback(host string) bool {
-	return host == "localhost" || host == "::1" || strings.HasPrefix(host, "127.")
 }

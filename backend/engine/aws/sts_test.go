@@ -286,3 +286,17 @@ func TestASinglePolicyLosesItsWhiteSpace(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", got, err, document)
 	}
 }
+
+// AWS's console calls the first statement of every policy VisualEditor0, and AWS refuses a policy that repeats a Sid.
+func TestMergedPoliciesRepeatNoSid(t *testing.T) {
+	got, err := aws.Merge([]string{
+		`{"Statement": [{"Sid": "VisualEditor0", "Action": "s3:Get*", "Effect": "Allow", "Resource": "*"}]}`,
+		`{"Statement": {"Sid": "VisualEditor0", "Condition": {"StringEquals": {"Sid": "a&b"}}, "Effect": "Deny"}}`,
+	})
+
+	want := `{"Version":"2012-10-17","Statement":[{"Action":"s3:Get*","Effect":"Allow","Resource":"*"},` +
+		`{"Condition":{"StringEquals":{"Sid":"a&b"}},"Effect":"Deny"}]}`
+	if err != nil || got != want {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+}
