@@ -266,14 +266,7 @@ func ParseTexts(v any) ([]string, error) {
 	case nil:
 		return nil, nil
 	case string:
-		if plain, ok := fromBase64(v); ok {
-			return ParseTexts(plain)
-		}
-
-		// A text is a list only if it parses as one. Anything else is a single entry, even if it begins with a bracket.
-		if !strings.HasPrefix(strings.TrimSpace(v), "[") || json.Unmarshal([]byte(v), &list) != nil {
-			list = []string{v}
-		}
+		list = DecodeTexts(v)
 	case []string:
 		list = slices.Clone(v)
 	case []any:
@@ -295,17 +288,44 @@ func ParseTexts(v any) ([]string, error) {
 	return list, nil
 }
 
+// DecodeTexts returns the texts that one text stands for: the entries of a JSON list, or else the text itself. Either may be in base64.
+// Vault keeps statements in these forms, and reads them back as entries of a list. ParseTexts leaves such entries as they are, so that they
+// read back as written, and whoever uses them calls DecodeTexts.
+func DecodeTexts(text string) []string {
+	if plain, ok := fromBase64(text); ok {
+		return DecodeTexts(plain)
+	}
+	if list, ok := fromJSON(text); ok {
+		return list
+	}
+	return []string{text}
+}
+
+// fromJSON decodes a JSON list of texts, and reports whether text is one. Other texts may begin with a bracket too.
+func fromJSON(text string) (list []string, ok bool) {
+	ok = strings.HasPrefix(strings.TrimSpace(text), "[") && json.Unmarshal([]byte(text), &list) == nil
+	return list, ok
+}
+
 // fromBase64 decodes a text that is in base64, as some clients of Vault send it, and reports whether it was. A statement with spaces is
-// never valid base64. A single word may be by chance, so the result must also look like a statement: printable text with a space.
+// never valid base64. A single word may be by chance, so the result must also be a JSON list, or look like a statement: printable text with
+// white space.
 func fromBase64(text string) (string, bool) {
-	plain, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
+	data, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
 	if err == nil {
-		plain, err = charset.Decode(plain)
+		data, err = charset.Decode(data)
+	}
+	if err != nil {
+		return "", false
+	}
+
+	plain := string(data)
+	if _, ok := fromJSON(plain); ok {
+		return plain, true
 	}
 
 	// Line breaks and tabs are allowed in a statement, so they become spaces before CheckText looks for control characters.
-	return string(plain), err == nil && len(plain) > 0 && strings.Contains(string(plain), " ") &&
-		CheckText(strings.Join(strings.Fields(string(plain)), " ")) == nil
+	return plain, strings.ContainsAny(plain, " \t\n") && CheckText(strings.Join(strings.Fields(plain), " ")) == nil
 }
 
 // ParseStringMap reads a JSON object with plain values, the same object as text, or one or more pairs "key=value". Nil and ""

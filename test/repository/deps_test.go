@@ -117,7 +117,7 @@ var allowedImports = map[string][]string{
 		"backend/engine/database/dialect", "backend/field", "backend/outgoing", "internal/dial", "internal/awake",
 	},
 	"backend/engine/database/sqldb":     {"backend/engine/database/dialect", "backend/engine/database/statement"},
-	"backend/engine/database/statement": {},
+	"backend/engine/database/statement": {"backend/field"},
 
 	"lessor": {
 		"internal/lease", "internal/seal", "fsm", "backend", "internal/telemetry", "lessor/replica", "lessor/keylock",

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/feature"
 )
@@ -42,7 +43,7 @@ func (Dialect) Parse(p dialect.Purpose, statements []string) (dialect.Script, er
 	switch {
 	case p == dialect.ForCreation:
 		return parseCreation(statements)
-	case !dialect.Blank(statements):
+	case slices.ContainsFunc(statements, func(text string) bool { return !dialect.Blank(field.DecodeTexts(text)) }):
 		return nil, errors.New("they are not supported for Redis: leave them out")
 	}
 	return script{}, nil

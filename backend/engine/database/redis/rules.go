@@ -1,12 +1,13 @@
 package redis
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/leasehold/leasehold/backend/field"
 )
 
 // Limits of the rules of one user.
@@ -29,18 +30,19 @@ var (
 		"sanitize-payload", "skip-sanitize-payload", "alldbs", "resetdbs"}
 )
 
-// ParseRules reads and checks the rules in texts. Each text is a JSON list of rules, or has rules separated by white space.
+// ParseRules reads and checks the rules in texts. Each text is a JSON list of rules, or has rules separated by white space, and
+// may be in base64.
 func ParseRules(texts []string) (Rules, error) {
 	var rules Rules
 	size := 0
 	for _, text := range texts {
-		list := []string{text}
-		if strings.HasPrefix(strings.TrimSpace(text), "[") && json.Unmarshal([]byte(text), &list) != nil {
+		plain := strings.TrimSpace(strings.Join(field.DecodeTexts(text), " "))
+		if strings.HasPrefix(plain, "[") {
 			return nil, errors.New(`this is not a JSON list of strings: write ACL rules such as ["~app:*", "+@read"]`)
 		}
 
 		// No rule contains white space. A selector does, but the server joins its parts again.
-		rules = append(rules, strings.Fields(strings.Join(list, " "))...)
+		rules = append(rules, strings.Fields(plain)...)
 		size += len(text)
 	}
 

@@ -10,6 +10,7 @@ import (
 func TestRules(t *testing.T) {
 	for text, want := range map[string]string{
 		`["~app:*", "+@read", "&news:*"]`: "",
+		"WyJ+YSIsIitnZXQiXQ==":            "", // ["~a","+get"]
 		"~app:* +@read\n":                 "",
 		`["(+get ~a:*)", "%R~b:*"]`:       "",
 		`["+@all", "-@admin"]`:            "",

@@ -78,6 +78,11 @@ func (s Syntax) fit(p piece, value string) (string, error) {
 		return "", errors.New("a value contains a NUL byte")
 	}
 
+	// A server that is older than a version comment looks only for its end, and pays no attention to quotes.
+	if p.versioned && (strings.Contains(value, "/") || strings.HasSuffix(value, "*")) {
+		return "", fmt.Errorf("{{%s}} is in a version comment, which its value could end: move it out", p.placeholder)
+	}
+
 	switch p.quoting {
 	case single:
 		return s.escape(value, '\'', s == MySQL), nil

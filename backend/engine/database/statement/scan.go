@@ -16,6 +16,10 @@ var dollarTag = regexp.MustCompile(`^\$(?:[A-Za-z_[:^ascii:]][A-Za-z0-9_[:^ascii
 // partialTag matches text that a value could complete to a dollar tag.
 var partialTag = regexp.MustCompile(`\$[A-Za-z0-9_[:^ascii:]]*$`)
 
+// versionMark matches the beginning of a version comment, such as /*!50001 or MariaDB's /*M!100100. A server of that version or a later one
+// runs what is in it.
+var versionMark = regexp.MustCompile(`^/\*M?![0-9]*`)
+
 // scanner reads a text once, byte by byte, and tracks the quotes and comments around each byte.
 type scanner struct {
 	syntax Syntax
@@ -27,8 +31,12 @@ type scanner struct {
 	tag     string  // the tag of the current dollar quote, such as $body$
 	depth   int     // the number of block comments that are open
 
+	versioned bool // the next byte is in a version comment, whose content is read as code
+
 	pieces []piece     // the pieces of the current statement so far
 	done   []*Template // the statements that are complete
+
+	lineComments []piece // the pieces of all line comments, also of those that belong to no statement
 }
 
 // run reads the whole text, and collects its statements in done.
@@ -43,7 +51,7 @@ func (s *scanner) run() error {
 				return fmt.Errorf("has {{%s}} after a dollar sign within a dollar quote: put a space between", m[1])
 			}
 
-			s.pieces = append(s.pieces, piece{placeholder: m[1], quoting: s.quoting})
+			s.pieces = append(s.pieces, piece{placeholder: m[1], quoting: s.quoting, versioned: s.versioned})
 			s.at += len(m[0])
 			s.from = s.at
 			continue
@@ -58,14 +66,13 @@ func (s *scanner) run() error {
 
 	// The last statement needs no semicolon. The end of the text also ends a line comment, but nothing else that is open.
 	s.end()
-	switch s.quoting {
-	case bare, line:
-		return nil
+	switch {
+	case s.quoting != bare && s.quoting != line:
+		return fmt.Errorf("ends inside %s: close it", s.quoting)
+	case s.versioned:
+		return errors.New("ends inside a version comment: close it")
 	}
-	if s.syntax == PostgreSQL && s.quoting == backtick {
-		return errors.New("has a backtick that is not closed")
-	}
-	return fmt.Errorf("ends inside %s: close it", s.quoting)
+	return nil
 }
 
 // placeholder returns the text and the name of the placeholder that begins at the next byte; nil if none does.
@@ -105,11 +112,17 @@ func (s *scanner) leave(n int) {
 	s.quoting = bare
 }
 
+// mark reads n bytes that begin or end a version comment. Only they count as a comment, and not the code between them.
+func (s *scanner) mark(n int) {
+	s.openComment(block, 0)
+	s.leave(n)
+}
+
 // outside reads the next part of the text outside quotes and comments.
 func (s *scanner) outside() {
 	rest := s.text[s.at:]
 	switch c := rest[0]; {
-	case c == ';':
+	case c == ';' && !s.versioned:
 		s.end()
 		s.at++
 		s.from = s.at
@@ -127,6 +140,12 @@ func (s *scanner) outside() {
 		s.openComment(line, 1)
 	case strings.HasPrefix(rest, "--") && s.lineComment(rest):
 		s.openComment(line, 2)
+	case c == '/' && s.syntax == MySQL && versionMark.MatchString(rest):
+		s.mark(len(versionMark.FindString(rest)))
+		s.versioned = true
+	case s.versioned && strings.HasPrefix(rest, "*/"):
+		s.mark(2)
+		s.versioned = false
 	case strings.HasPrefix(rest, "/*"):
 		s.depth = 1
 		s.openComment(block, 2)
@@ -146,7 +165,7 @@ func (s *scanner) outside() {
 // lineComment reports whether the two dashes at the start of rest begin a comment. In MySQL, white space, a control character or the end
 // must follow them.
 func (s *scanner) lineComment(rest string) bool {
-	return s.syntax != MySQL || len(rest) == 2 || rest[2] <= ' '
+	return s.syntax != MySQL || len(rest) == 2 || rest[2] <= ' ' || rest[2] == 0x7f
 }
 
 // escapeString reports whether the current quote begins an E'…' string.
@@ -181,7 +200,7 @@ func (s *scanner) inside() {
 		}
 		s.at++
 	case line:
-		if rest[0] == '\n' {
+		if rest[0] == '\n' || (rest[0] == '\r' && s.syntax == PostgreSQL) {
 			s.leave(1)
 			return
 		}
@@ -232,6 +251,12 @@ func (s *scanner) comment(rest string) {
 // end ends the current statement, and drops it if it is empty.
 func (s *scanner) end() {
 	s.cut()
+	for _, p := range s.pieces {
+		if p.quoting == line {
+			s.lineComments = append(s.lineComments, p)
+		}
+	}
+
 	pieces := trim(s.pieces)
 	s.pieces = nil
 	if len(pieces) == 0 {

@@ -15,6 +15,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/leasehold/leasehold/backend/field"
 )
 
 // Limits of one text that is passed to Parse.
@@ -57,6 +59,7 @@ type piece struct {
 	text        string  // the text as it was written; empty for a placeholder
 	placeholder string  // the name of the placeholder; empty for text
 	quoting     quoting // the quotes or comment around the piece
+	versioned   bool    // it is a placeholder within a version comment
 }
 
 func (p piece) comment() bool { return p.quoting == line || p.quoting == block }
@@ -69,15 +72,33 @@ type Template struct {
 	second string // second word in capitals
 }
 
-// Parse splits text into templates. Empty statements, which have only white space and comments, are dropped. The error describes
-// the fault, and quotes nothing of the text but the name of a placeholder.
-func Parse(syntax Syntax, text string) ([]*Template, error) {
-	switch {
-	case strings.IndexByte(text, 0) >= 0:
-		return nil, errors.New("contains a NUL byte: leave it out")
-	case len(text) > MaxBytes:
+// Parse splits text into templates. It may be a JSON list, or in base64 (see field.DecodeTexts). Empty statements, which have only white
+// space and comments, are dropped; what is in a version comment of MySQL counts as code. The error describes the fault, and quotes nothing
+// of the text but the name of a placeholder.
+func Parse(syntax Syntax, text string) (all []*Template, err error) {
+	if len(text) > MaxBytes {
 		return nil, fmt.Errorf("is %d bytes long, at most %d are allowed: put the work into a function at the database",
 			len(text), MaxBytes)
+	}
+
+	for _, plain := range field.DecodeTexts(text) {
+		list, err := split(syntax, plain)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, list...)
+	}
+
+	if n := len(all); n > MaxStatements {
+		return nil, fmt.Errorf("has %d statements, at most %d are allowed: put the work into a function at the database", n, MaxStatements)
+	}
+	return all, nil
+}
+
+// split returns the statements of a plain text.
+func split(syntax Syntax, text string) ([]*Template, error) {
+	if strings.IndexByte(text, 0) >= 0 {
+		return nil, errors.New("contains a NUL byte: leave it out")
 	}
 
 	s := scanner{syntax: syntax, text: text}
@@ -90,9 +111,6 @@ func Parse(syntax Syntax, text string) ([]*Template, error) {
 		if last := t.pieces[len(t.pieces)-1]; syntax == MySQL && last.quoting == bare && strings.HasSuffix(last.text, "--") {
 			return nil, errors.New("has a statement that ends in --, which only some servers read as a comment: leave it out")
 		}
-	}
-	if n := len(s.done); n > MaxStatements {
-		return nil, fmt.Errorf("has %d statements, at most %d are allowed: put the work into a function at the database", n, MaxStatements)
 	}
 	return s.done, nil
 }
