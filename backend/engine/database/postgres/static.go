@@ -63,22 +63,22 @@ func (*server) DiscardOldPassword(context.Context, *dialect.PasswordChange) erro
 
 // EndSessions implements dialect.Accounts. It ends the sessions at the primary and then at the replicas. An absent account is success.
 func (s *server) EndSessions(ctx context.Context, username string) error {
-	var oid, position string
+	var oid, later string
 	err := s.session(ctx, func(conn *pgconn.PgConn) error {
 		results, err := query(ctx, conn, oidOf(username))
 		oid = value(results)
 		if err != nil || oid == "" {
 			return err
 		}
-
-		// The change of the password is committed, so it lies before the present position in the WAL.
-		if len(s.replicas) > 0 {
-			if results, err = query(ctx, conn, "SELECT pg_catalog.pg_current_wal_flush_lsn()"); err != nil {
-				return err
-			}
-			position = value(results)
+		if err := endSessions(ctx, conn, oid); err != nil || len(s.replicas) == 0 {
+			return err
 		}
-		return endSessions(ctx, conn, oid)
+
+		// The change of the password is committed, so a replica that has a later transaction has the change too. A position in the WAL
+		// would tell the same, but Aurora refuses the functions for that.
+		results, err = query(ctx, conn, "SELECT pg_catalog.txid_current()")
+		later = value(results)
+		return err
 	})
 	if classify(err).Permanent {
 		return &dialect.OperatorError{Err: errors.New("the connection's account may not end them: grant it pg_signal_backend")}
@@ -87,16 +87,19 @@ func (s *server) EndSessions(ctx context.Context, username string) error {
 		return err
 	}
 
-	// Until a replica has replayed the WAL up to this position, it may still accept the former password.
-	replayed := "SELECT NOT pg_catalog.pg_is_in_recovery() OR pg_catalog.pg_last_wal_replay_lsn() >= " + syntax.QuoteText(position)
+	// Until a replica has replayed that transaction, it may still accept the former password.
+	replayed := "SELECT NOT pg_catalog.pg_is_in_recovery() OR " +
+		"pg_catalog.txid_visible_in_snapshot(" + syntax.QuoteText(later) + ", pg_catalog.txid_current_snapshot())"
 	return s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (closed bool, err error) {
 		err = (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {
 			// The first result has the account's OID, if the replica has the account.
 			results, err := query(ctx, conn, oidOf(username), replayed)
 			closed = value(results) == "t"
-			if err != nil || !closed || value(results[:1]) == "" {
+			if err != nil || value(results[:1]) == "" {
 				return err
 			}
+
+			// The sessions are ended at a replica that lags too, since one of them may be what holds up the replay.
 			return endSessions(ctx, conn, value(results[:1]))
 		})
 		return closed, err
