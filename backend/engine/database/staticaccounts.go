@@ -87,8 +87,11 @@ func (g *accountGuard) check(ctx context.Context, wanted []accountUse) error {
 		return err
 	}
 
+	// Connections may share an account, so all of them matter only if a static role is wanted.
+	withAllConnections := slices.ContainsFunc(wanted, func(use accountUse) bool { return use.static })
+
 	// all is what will be in use after the write, which replaces what is stored at the wanted paths.
-	all, err := g.engine.dialects.accountUses(g.req)
+	all, err := g.engine.dialects.accountUses(g.req, withAllConnections)
 	if err != nil {
 		return err
 	}
@@ -173,8 +176,8 @@ func (c *connection) serverIDs(ctx context.Context, dialer dial.Dialer) []string
 	return slices.DeleteFunc(identity.Servers, func(id string) bool { return id == "" })
 }
 
-// accountUses returns all uses of accounts in the namespace of a request.
-func (reg *registry) accountUses(req *backend.Request) (list []accountUse, err error) {
+// accountUses returns the uses of accounts in the namespace of a request: those of static roles, and of their connections or of all.
+func (reg *registry) accountUses(req *backend.Request, withAllConnections bool) (list []accountUse, err error) {
 	for mount, store := range req.MountsOfType() {
 		names, err := connections.Names(store)
 		if err != nil {
@@ -186,6 +189,10 @@ func (reg *registry) accountUses(req *backend.Request) (list []accountUse, err e
 		}
 
 		for _, name := range names {
+			if !withAllConnections && len(statics[name]) == 0 {
+				continue
+			}
+
 			// A connection that was deleted after the names were listed is skipped.
 			c, _, err := reg.loadConnection(store, name)
 			if errors.As(err, new(*missingConnection)) {
