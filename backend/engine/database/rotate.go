@@ -172,6 +172,9 @@ func (r *rootRotation) run(ctx context.Context, req *backend.Request, ps *pools)
 	if advice, err = r.findSharers(ctx, req); err != nil {
 		return nil, false, err
 	}
+	if err := r.checkOwnAccount(ctx); err != nil {
+		return nil, false, err
+	}
 	if err := r.checkSavedPasswords(); err != nil {
 		return nil, false, err
 	}

@@ -110,6 +110,12 @@ type UserChecker interface {
 	CheckUsers(ctx context.Context, logins, accounts []string) (problems []string, err error)
 }
 
+// UserManager is a Session whose account can change its own password without the right to manage users.
+type UserManager interface {
+	// LacksToManageUsers returns the name of the privilege that the account lacks for that, or "".
+	LacksToManageUsers(ctx context.Context) (string, error)
+}
+
 // Disabler is a Server that can take the first steps of Drop for many logins at once.
 type Disabler interface {
 	// LockOut disables the logins with exactly these names and ends their sessions. It returns how many are disabled now, also with an

@@ -82,6 +82,15 @@ func (a *accountSession) readAccount(ctx context.Context) error {
 	return nil
 }
 
+// LacksToManageUsers implements dialect.UserManager.
+func (a *accountSession) LacksToManageUsers(ctx context.Context) (string, error) {
+	granted, err := ownGrants(ctx, a.conn)
+	if err != nil || granted.managesLogins() {
+		return "", err
+	}
+	return "CREATE USER", nil
+}
+
 // Change implements dialect.Session.
 func (a *accountSession) Change(ctx context.Context, steps []string, password string) (changed bool, advice []string, err error) {
 	if err := a.lock(ctx); err != nil {

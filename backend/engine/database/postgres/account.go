@@ -112,6 +112,16 @@ func (a *accountSession) Identify(ctx context.Context) (dialect.Identity, error)
 	}, nil
 }
 
+// LacksToManageUsers implements dialect.UserManager. A role that the account can take counts too, since statements may do that.
+func (a *accountSession) LacksToManageUsers(ctx context.Context) (string, error) {
+	results, err := query(ctx, a.conn, "SELECT EXISTS (SELECT FROM pg_catalog.pg_roles WHERE (rolcreaterole OR rolsuper) AND "+
+		"pg_catalog.pg_has_role(session_user, oid, 'MEMBER'))")
+	if err != nil || value(results) == "t" {
+		return "", err
+	}
+	return "CREATEROLE", nil
+}
+
 // namesCurrentRole matches a statement that would act on the role that the session has taken.
 var namesCurrentRole = regexp.MustCompile(`(?i)\b(current_user|current_role|session_user)\b`)
 
