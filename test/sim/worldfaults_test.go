@@ -174,7 +174,7 @@ func loseChanges(a *actor, m *mount) func() {
 			a.suspect(m)
 		}
 
-		// Leasehold repairs nothing by itself. An operator may do so soon, or only when all faults are over.
+		// Leasehold at most disables logins by itself. An operator may repair the rest soon, or only when all faults are over.
 		if a.chance(2) {
 			a.wait(15*time.Second, 40*time.Second)
 			a.reconcile(m)

@@ -138,6 +138,17 @@ func (f *failingOver) moveTo(srv *dbtest.Server) {
 
 const endedLoginsWork = "logins of ended leases work"
 
+// wantEndedLoginFound checks a server that has a revoked login again. At PostgreSQL that must disable it, and at MySQL only report it.
+func (f *failingOver) wantEndedLoginFound(l leased) {
+	f.t.Helper()
+	if f.kind == "postgres" {
+		f.checkAndLockOut()
+	} else {
+		f.wantProblem(endedLoginsWork)
+	}
+	f.wantWorks(l.shown, f.kind != "postgres")
+}
+
 func TestAFailoverThatLosesChangesIsReportedAndRepairedOnRequest(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
 		t.Parallel() // it has its own servers
@@ -154,10 +165,10 @@ func TestAFailoverThatLosesChangesIsReportedAndRepairedOnRequest(t *testing.T) {
 		f.wantProblem() // a replica may still catch up
 		session := f.open(revoked.shown)
 		f.promote()
-		f.wantProblem(endedLoginsWork, "write -f db/rotate-role/app")
+		f.wantEndedLoginFound(revoked)
+		wantPart(t, f.differences(), "write -f db/rotate-role/app")
 		wantPart(t, f.creds().warnings, "the server refuses this password")
 		f.reconcile(false, "ended_login", "refused_password")
-		f.wantWorks(revoked.shown, true)
 
 		f.reconcile(true, "ended_login fixed", "refused_password")
 		f.wantWorks(living.shown, true)
@@ -175,7 +186,7 @@ func TestAFailoverThatLosesChangesIsReportedAndRepairedOnRequest(t *testing.T) {
 		f.revokeLease(revokedLater)
 		f.checkServer()
 		f.moveTo(first)
-		f.wantProblem(endedLoginsWork)
+		f.wantEndedLoginFound(revokedLater)
 		f.reconcile(true, "ended_login fixed", "refused_password")
 		f.wantWorks(revokedLater.shown, false)
 	})
@@ -204,7 +215,7 @@ func TestAServerThatRefusesToIdentifyItselfIsComparedPeriodically(t *testing.T) 
 	f.promote()
 	f.moveTo(f.replica)
 	f.Clock.Advance(10 * time.Minute)
-	f.wantProblem(endedLoginsWork)
+	f.wantEndedLoginFound(revoked)
 	f.reconcile(true, "ended_login fixed")
 	f.wantWorks(revoked.shown, false)
 	f.wantWorks(living.shown, true)
@@ -231,7 +242,7 @@ func TestAFixAfterAFailoverBetweenTheHostsOfAURLGetsExpiriesBack(t *testing.T) {
 	must(t, f.srv.Stop())
 	must(t, f.replica.Start())
 	f.promote()
-	f.wantProblem(endedLoginsWork, "will expire before their leases")
+	f.wantProblem("will expire before their leases")
 	if slices.Equal(f.replica.Column(t, query), want) {
 		t.Fatal("the replica has lost nothing, or a check has repaired it")
 	}

@@ -29,8 +29,8 @@ const (
 )
 
 // serverCheck asks the server of one connection which run of it responds; a run is one server from its start to its end. If that has
-// changed, it compares the server with Leasehold's state, and stores what differs. It changes nothing at the server. Its caller holds the
-// lock of the host in Backend.turns.
+// changed, it compares the server with Leasehold's state, and stores what differs. All that it changes at the server is in
+// serverlockout.go. Its caller holds the lock of the host in Backend.turns.
 type serverCheck struct {
 	*backend.Round
 	engine *Backend
@@ -257,13 +257,41 @@ func (c *serverCheck) noteRun(ctx context.Context, record *serverRecord) error {
 	return nil
 }
 
-// recordLogins compares the logins, and counts those that an operator must see to.
+// recordLogins compares the logins, disables those that a change of server has brought back, and counts what is left for an operator.
 func (c *serverCheck) recordLogins(ctx context.Context, p *pool, server dialect.Replicated, record *serverRecord) (err error) {
 	if c.logins, err = c.compareLogins(ctx, p, server, record.Ended); err != nil {
 		return err
 	}
 	c.compared = true
 
+	ended := c.loginsToLockOut(server, record)
+	lockOutOwed := len(ended) > 0
+	switch {
+	// An operator's comparison changes nothing, so it leaves the lock-out to the next periodic check, and sees to it that there is one.
+	case lockOutOwed && c.requested:
+		p.noteWrite()
+
+	case lockOutOwed:
+		err = c.lockOut(ctx, ended)
+		lockOutOwed = err != nil
+
+		// If the logins cannot be listed again, they count as they were before.
+		if left, listErr := c.compareLogins(ctx, p, server, record.Ended); listErr == nil {
+			c.logins = left
+		}
+	}
+	c.countLogins(record)
+
+	// Only the first comparison and the one after changeSettles are recorded. Each further one would cost an entry in the log. One that owes
+	// a lock-out is not recorded, so that the next check repeats it.
+	if record.needsComparison(c.began) && !lockOutOwed {
+		record.Compared = c.began
+	}
+	return err
+}
+
+// countLogins puts the result of the comparison into the record.
+func (c *serverCheck) countLogins(record *serverRecord) {
 	var counts loginCounts
 	record.Ended = nil
 	for _, login := range c.logins {
@@ -279,10 +307,4 @@ func (c *serverCheck) recordLogins(ctx context.Context, p *pool, server dialect.
 			"then run leasehold lease reconcile " + c.Mount.Path)
 	}
 	record.Logins = counts
-
-	// Only the first comparison and the one after changeSettles are recorded. Each further one would cost an entry in the log.
-	if !record.isSettled() && (record.Compared == never || c.began.Sub(record.Since) >= changeSettles) {
-		record.Compared = c.began
-	}
-	return nil
 }

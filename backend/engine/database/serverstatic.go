@@ -21,7 +21,7 @@ import (
 //   - The end of its last overlap, so that the former password works again. No login can show that, because the former password is
 //     forgotten by then. So the run that confirmed the end is recorded for a while, and another run puts the end in doubt.
 //
-// Both are only reported (differences.go). A check changes nothing at the server.
+// Both are only reported (differences.go). A check sets no password.
 
 // tryPausedEvery is how often a check tries the passwords of paused roles, which somebody else may change at any time.
 const tryPausedEvery = time.Minute

@@ -19,9 +19,9 @@ import (
 )
 
 // An SQL server can lose confirmed changes when it restarts, or when another one takes its place. The task in this file decides when
-// to check each connection's server for that (servercheck.go). It never changes anything there: the same signs appear when an
-// administrator has made a change on purpose, and in the middle of a recovery. What it finds is reported (differences.go), and an
-// operator has it repaired (reconcile.go).
+// to check each connection's server for that (servercheck.go). A check may disable logins whose leases have ended (serverlockout.go), and
+// changes nothing else: the same signs appear when an administrator has made a change on purpose. What it finds is reported
+// (differences.go), and an operator has it repaired (reconcile.go).
 
 const (
 	// checkEvery is the pause between two checks of a connection that is watched.

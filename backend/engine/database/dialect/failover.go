@@ -17,6 +17,14 @@ type Replicated interface {
 	CloseIdle()
 }
 
+// ReadOnlyInRecovery is a Replicated server that takes no change until it has replayed its log, so that a change cannot disturb a recovery.
+// Only at such a server does the engine disable logins unasked.
+type ReadOnlyInRecovery interface {
+	Disabler
+	// IsReadOnlyInRecovery only marks the type.
+	IsReadOnlyInRecovery()
+}
+
 // LoginState is a login as its server has it.
 type LoginState struct {
 	Name      string

@@ -57,6 +57,9 @@ func configAt(c *dialect.Connection, config *pgx.ConnConfig, host string, port u
 	return out
 }
 
+// IsReadOnlyInRecovery implements dialect.ReadOnlyInRecovery. That holds for a standby, and for a recovery to a point in time.
+func (*server) IsReadOnlyInRecovery() {}
+
 // StayAtReplicas implements dialect.ReplicaVisitor.
 func (s *server) StayAtReplicas(ctx context.Context) {
 	s.replicas.Stay(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) error {

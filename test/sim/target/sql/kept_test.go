@@ -33,6 +33,12 @@ func (m *watched) runSchedule() {
 
 // restoreAround runs changes, and then restores Leasehold's state from before them.
 func (m *watched) restoreAround(changes func()) {
+	m.restoreAndHold(changes)
+	must(m.t, m.Lessor.ReleaseHold(m.t.Context(), ""))
+}
+
+// restoreAndHold is restoreAround without the release of the hold.
+func (m *watched) restoreAndHold(changes func()) {
 	ctx := m.t.Context()
 	var snapshot bytes.Buffer
 	must(m.t, m.State.Snapshot().Pack(&snapshot))
@@ -42,7 +48,6 @@ func (m *watched) restoreAround(changes func()) {
 	must(m.t, err)
 	_, err = m.Proposer.Propose(ctx, &command.CommitRestore{Restore: "r", Epoch: m.Proposer.Term(), Parts: 1})
 	must(m.t, err)
-	must(m.t, m.Lessor.ReleaseHold(ctx, ""))
 }
 
 func wantOnlyKept(t *testing.T, report *reconcile.Report, l leased) {

@@ -21,7 +21,7 @@ import (
 const runFix = "Finish any restore or replay first, then run: leasehold lease reconcile -fix sql/"
 
 func TestALostRevocationIsReportedUntilAnOperatorFixesIt(t *testing.T) {
-	eachFlavour(t, func(t *testing.T, s *simulated) {
+	withFlavour(t, sql.MySQL, func(t *testing.T, s *simulated) {
 		m := newWatched(t, s)
 		living := m.issue()
 		back := m.loseRevocation()
@@ -60,7 +60,7 @@ func TestALostRevocationIsReportedUntilAnOperatorFixesIt(t *testing.T) {
 }
 
 func TestAProblemEndsWhenACheckFindsNothingToFix(t *testing.T) {
-	eachFlavour(t, func(t *testing.T, s *simulated) {
+	withFlavour(t, sql.MySQL, func(t *testing.T, s *simulated) {
 		m := newWatched(t, s)
 		back := m.loseRevocation()
 		m.pass(2 * time.Minute)
@@ -73,7 +73,7 @@ func TestAProblemEndsWhenACheckFindsNothingToFix(t *testing.T) {
 }
 
 func TestADisabledLoginIsAProblemWhileItHasASession(t *testing.T) {
-	eachFlavour(t, func(t *testing.T, s *simulated) {
+	withFlavour(t, sql.MySQL, func(t *testing.T, s *simulated) {
 		m := newWatched(t, s)
 		back := m.loseRevocation()
 		s.wantLogin(back.user, back.password, true)
@@ -252,7 +252,7 @@ func (m *watched) makeIrrevocable(l leased) {
 }
 
 func TestTheLoginOfAnIrrevocableLeaseIsReportedUnlessItIsDisabled(t *testing.T) {
-	eachFlavour(t, func(t *testing.T, s *simulated) {
+	withFlavour(t, sql.MySQL, func(t *testing.T, s *simulated) {
 		m := newWatched(t, s)
 		closed, open := m.issue(), m.issue()
 		m.makeIrrevocable(closed)
@@ -284,7 +284,7 @@ func TestALostRootRotationIsReportedUntilTheNextOne(t *testing.T) {
 }
 
 func TestADeposedLeaderEndsNoLoginAgain(t *testing.T) {
-	eachFlavour(t, func(t *testing.T, s *simulated) {
+	withFlavour(t, sql.MySQL, func(t *testing.T, s *simulated) {
 		m := newWatched(t, s)
 		l := m.loseRevocation()
 		m.pass(2 * time.Minute)

@@ -23,6 +23,9 @@ type postgresServer struct {
 	tries int // how often a transaction may try to begin: each idle connection may have failed
 }
 
+// IsReadOnlyInRecovery implements dialect.ReadOnlyInRecovery.
+func (*postgresServer) IsReadOnlyInRecovery() {}
+
 // postgresLock returns the request for a lock, with the default limits.
 func postgresLock(name string) request {
 	return request{Op: opLock, Name: name, Wait: postgresTimeout, Idle: postgresTimeout}

@@ -180,6 +180,16 @@ func (m *watched) wantProblem(parts ...string) {
 	}
 }
 
+// wantFound fails unless a check has found a login whose revocation was lost: at PostgreSQL it is disabled, and at MySQL reported.
+func (m *watched) wantFound(l leased) {
+	m.t.Helper()
+	if m.s.flavour == sql.Postgres {
+		m.s.wantLogin(l.user, l.password, false)
+	} else {
+		m.wantProblem(runFix)
+	}
+}
+
 // wantDifferences compares each difference of a report as "kind account", followed by " fixed" if it is.
 func wantDifferences(t *testing.T, report *reconcile.Report, want ...string) {
 	t.Helper()
