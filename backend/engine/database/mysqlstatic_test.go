@@ -169,7 +169,7 @@ func TestAPendingPasswordIsKeptWhileNeitherCanBeProved(t *testing.T) {
 
 func TestAHostThatKeepsItsPasswordIsNamed(t *testing.T) {
 	s := newStatics(t, "mariadb")
-	s.addHost(s.a, "localhost")
+	s.srv.Exec(t, "CREATE USER "+s.a+"@localhost IDENTIFIED BY 'another'")
 	kept := "the password of '" + s.a + "'@'localhost', so"
 	wantPart(t, s.write("static-roles/app", s.role(fields{"skip_import_rotation": true})), kept)
 	wantPart(t, s.write("rotate-role/app", fields{"skip_overlap": true}), kept)

@@ -154,15 +154,22 @@ func errInOverlap(f *former) error {
 func (s *staticRun) rotateOnRequest(ctx context.Context, skipOverlap bool) error {
 	rotatedBefore := s.role.Rotated
 
+	s.afterLeak = skipOverlap
 	o := s.observe()
 	o.requestedAt = s.req.Now
 	o.skipOverlap = skipOverlap
 	err := s.follow(ctx, requested, o)
-
-	// If the password has changed all the same, only the end of the old one has failed. The operator must not take that for no rotation.
-	if err != nil && s.role.Rotated != rotatedBefore {
-		return &lease.Error{Code: lease.Upstream, Err: err,
-			Message: "the new password is active, but the old one may still be in use; invalidating it will be retried: " + messageOf(err)}
+	if s.role.Rotated == rotatedBefore {
+		return err
 	}
-	return err
+
+	// The password has changed, so only the end of the old one can have failed. The operator must not take that for no rotation.
+	if err == nil {
+		return s.sessionsErr
+	}
+	message := "the new password is active, but the old one may still be in use; invalidating it will be retried: " + messageOf(err)
+	if s.sessionsErr != nil {
+		message += "; sessions may be left too, so rotate with skip_overlap=true again once that is fixed"
+	}
+	return &lease.Error{Code: lease.Upstream, Err: err, Message: message}
 }

@@ -121,6 +121,9 @@ func (s *staticRun) closeFormerAccount(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if s.afterLeak || s.role.overlapSkipped() {
+		markLeak(change, s.role.Former.Credential)
+	}
 	path := staticRoles.Prefix + s.name
 
 	// setErr makes the whole call be retried, but only after the sessions have been ended.
@@ -151,22 +154,23 @@ func (s *staticRun) closeFormerAccount(ctx context.Context) error {
 		s.req.LogWarning(path, text)
 	}
 
-	err = s.endFormerSessions(ctx, change.Username)
+	err = s.endSessions(ctx, change.Username, "the former account "+change.Username+" is disabled")
 	if err != nil && setErr == nil {
 		return s.failure("end the sessions of the former account", err)
 	}
 	return setErr
 }
 
-// endFormerSessions ends the sessions of a closed account. A session whose user the server does not tell causes only a warning.
-func (s *staticRun) endFormerSessions(ctx context.Context, username string) error {
+// endSessions ends the sessions of an account whose password has been replaced. A session whose user the server does not tell causes only a
+// warning, which begins with done.
+func (s *staticRun) endSessions(ctx context.Context, username, done string) error {
 	err := s.pool.EndSessions(ctx, username)
 	left, ok := errors.AsType[*dialect.Unattributed](err)
 	if !ok {
 		return err
 	}
 
-	text := "the former account " + username + " is disabled, but " + left.Error()
+	text := done + ", but " + left.Error()
 	s.req.LogWarning(staticRoles.Prefix+s.name, text)
 	if left.Minor {
 		s.advise(text)

@@ -146,13 +146,9 @@ func (r *staticRole) planRequest(o observation) step {
 	case o.preparation != cutOverlap && r.Former != nil:
 		return step{do: cutOverlap}
 
-	case o.cutErr == nil:
+	// After a leak, an overlap that could not be ended does not hold up the rotation, which takes that account's password and sessions too.
+	case o.cutErr == nil, o.skipOverlap:
 		return step{do: rotate, username: r.idleUsername()}
-
-	// The overlap could not be ended, but after a leak nothing may hold up the rotation.
-	case o.skipOverlap:
-		advice := "sessions that used the password before the previous one may still be open: " + messageOf(o.cutErr)
-		return step{do: rotate, username: r.idleUsername(), advice: advice}
 	}
 	return step{do: stop, err: o.cutErr}
 }

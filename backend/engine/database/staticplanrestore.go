@@ -25,6 +25,9 @@ func (r *staticRole) planRestored(o observation) step {
 	pausedAtRest := r.Schedule.Paused && !r.mustFinishRotation() && r.Former == nil
 	mayHaveLostOverlap := r.mayHaveLostOverlap(o.now)
 
+	// The refusal of a password that has never worked from here does not show that it was replaced.
+	outdated := o.current.refused && !r.Unchecked
+
 	switch {
 	case !o.current.tried:
 		return step{do: tryCurrent}
@@ -41,18 +44,17 @@ func (r *staticRole) planRestored(o observation) step {
 			"which has no stored password: its rotation waits until %s", o.name, firstEnd.Std().Format(time.RFC3339))}
 
 	// Somebody else may own the password of a paused role, and no rotation or overlap has to be completed.
-	case o.current.refused && pausedAtRest:
+	case outdated && pausedAtRest:
 		return step{do: stop, err: lease.Errorf(lease.Upstream,
 			"the server refuses the password of the paused static role %q: write one, or rotate it", o.name)}
 
 	// With two accounts, an odd number of lost rotations has closed the current account, and clients use the other one. So the current
-	// account gets the new password, and not the idle one as usual. After an even number, this replaces the password that clients hold. The
-	// right password is replaced too if its account cannot log in from here, since that looks the same.
-	case o.current.refused, inFirstRotation:
+	// account gets the new password, and not the idle one as usual. After an even number, this replaces the password that clients hold.
+	case outdated, inFirstRotation:
 		return step{do: replaceRefused, username: r.Current.Username}
 
-	// From here on, the stored password works, or there is none. If the snapshot was about to end a leaked password and that still
-	// works, it must end now and not after a new overlap. confirmCurrent then leaves it to the phase overlapOver.
+	// From here on, the stored password works, cannot be tried, or is unknown. If the snapshot was about to end a leaked password and that
+	// still works, it must end now and not after a new overlap. confirmCurrent then leaves it to the phase overlapOver.
 	case mayHaveLostOverlap && r.overlapSkipped() && !o.former.tried:
 		return step{do: tryFormer}
 

@@ -111,6 +111,7 @@ package database
 //	staticrun.go            the loop that carries the steps out, and the writes to the store
 //	staticrotation.go       the steps that set a password
 //	staticoverlap.go        the steps that end an overlap
+//	staticleak.go           what a rotation after a leak does besides
 //	staticapi.go            the routes, and rotate-role
 //	staticwrite.go          creating and changing a role, and taking an account over
 //	staticfields.go         the fields of a role, and their validation

@@ -32,6 +32,11 @@ func (s *staticRun) rotate(ctx context.Context, username string, skipOverlap boo
 		return err
 	}
 
+	// The leader's loop may have finished the rotation, and then no caller sees this.
+	if s.sessionsErr != nil {
+		s.req.LogWarning(staticRoles.Prefix+s.name, messageOf(s.sessionsErr))
+	}
+
 	// If the old password still works but is owed no overlap, it ends now, and not in a later run of the leader's loop.
 	if s.role.Former != nil && !s.role.inOverlap(s.req.CurrentTime()) {
 		return s.follow(ctx, overlapOver, s.observe())
@@ -90,6 +95,9 @@ func (s *staticRun) send(ctx context.Context, next *pending, how step) error {
 		Retain:     how.do == addPassword,
 		Current:    how.keep,
 		Commit:     commit,
+	}
+	if next.SkipOverlap {
+		markLeak(change, s.role.Current)
 	}
 	o.change = s.setPassword(ctx, "set the new password", change)
 	o.effect = change.Effect
@@ -155,6 +163,9 @@ func (s *staticRun) renderStatements(change *dialect.PasswordChange) error {
 // promotePending completes a rotation in one write: the pending password becomes the current one, the overlap begins, and the schedule
 // moves on. checkAt is when to try the password again, or never if it cannot be tried from here.
 func (s *staticRun) promotePending(ctx context.Context, checkAt lease.Time) error {
+	if s.role.Pending.SkipOverlap {
+		s.endLeakedSessions(ctx)
+	}
 	now := s.req.CurrentTime()
 
 	// Older members of the cluster do not know Unchecked and Former.NoOthers.

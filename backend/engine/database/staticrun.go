@@ -40,6 +40,11 @@ type staticRun struct {
 	warnings []string
 	// reported means that a rotation was attempted, and has been recorded as the connection's last call.
 	reported bool
+
+	// afterLeak means that an operator has asked for all older passwords to end at once.
+	afterLeak bool
+	// sessionsErr is why a rotation after a leak could not end the sessions of its account.
+	sessionsErr error
 }
 
 // strategy is how static roles treat a kind of server: an SQL server, which stores its accounts, or Redis nodes, each of which may fail
@@ -271,10 +276,10 @@ func (s *staticRun) doLastStep(ctx context.Context, last step, o observation) er
 
 	case beginOverlap:
 		r.beginRestoredOverlap(o.now)
-		return s.confirmCurrent(ctx, o.lineage)
+		return s.confirmCurrent(ctx, o)
 
 	case confirmCurrent:
-		return s.confirmCurrent(ctx, o.lineage)
+		return s.confirmCurrent(ctx, o)
 
 	// An account that an administrator has disabled may well have the right password.
 	case reportRefusal:
@@ -297,13 +302,13 @@ func (s *staticRun) doLastStep(ctx context.Context, last step, o observation) er
 }
 
 // confirmCurrent records that the current password is in force, which ends the phases restored and checkDue.
-func (s *staticRun) confirmCurrent(ctx context.Context, lineage string) error {
+func (s *staticRun) confirmCurrent(ctx context.Context, o observation) error {
 	r := s.role
-	r.Lineage = lineage
+	r.Lineage = o.lineage
 	r.CheckAt = never
 	r.Moved = false
 	r.Refused = false
-	r.Unchecked = false
+	r.Unchecked = r.Unchecked && o.current.refused
 	return s.save(ctx)
 }
 

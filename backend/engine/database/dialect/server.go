@@ -115,6 +115,11 @@ type PasswordChange struct {
 	// KeepCurrent makes a discard fail if the server refuses to make Current the primary password, instead of risking its loss.
 	KeepCurrent bool
 
+	// AfterLeak makes SetPassword also change the user's accounts at other hosts that are seen to have the same password. Leaked is that
+	// password, if it is known.
+	AfterLeak bool
+	Leaked    string
+
 	// Commit stores the static role. The dialect must call it before it changes anything, and must hold the account's lock at the server
 	// from before that call until the change is done. If Commit fails, the dialect changes nothing and returns the error. It fails on a
 	// deposed leader, and the next leader needs the same lock, so no change can arrive after a later one. A Server that implements Nodes

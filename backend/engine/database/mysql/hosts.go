@@ -100,8 +100,37 @@ func (u *userAccounts) defaultHosts() []string {
 
 // setPassword returns the default statement. There must be a default host.
 func (u *userAccounts) setPassword(password string) string {
-	host := u.defaultHosts()[0]
+	return u.setPasswordAt(u.defaultHosts()[0], password)
+}
+
+// setPasswordAt returns the default statement for one host.
+func (u *userAccounts) setPasswordAt(host, password string) string {
 	return "ALTER USER " + account(u.name, host) + " IDENTIFIED BY " + syntax.QuoteText(password)
+}
+
+// minHashLen is the length of the shortest hash. A shorter text in its place is something else, such as the name of a service of PAM.
+const minHashLen = 41
+
+// hostsWithSamePassword returns the hosts besides those in changed that had the same password as one of them, or had the password leaked.
+// A hash with a salt shows that only if it was copied.
+func (u *userAccounts) hostsWithSamePassword(changed []string, leaked string) (same []string) {
+	var hashes []string
+	for _, host := range changed {
+		hashes = append(hashes, u.hashes[host])
+	}
+
+	// An earlier attempt may have replaced the hashes of those in changed.
+	if leaked != "" {
+		hashes = append(hashes, nativeHash(leaked))
+	}
+
+	for _, host := range u.hosts {
+		hash := u.hashes[host]
+		if len(hash) >= minHashLen && slices.Contains(hashes, hash) && !slices.Contains(changed, host) {
+			same = append(same, host)
+		}
+	}
+	return same
 }
 
 // keepsPasswordBesides reports whether an account is seen to keep a password when those of the hosts in changed get a new one.

@@ -105,6 +105,11 @@ func changePassword(ctx context.Context, c *sql.Conn, user *userAccounts, change
 	if defaultSucceeded || len(changed) == 0 {
 		changed = user.defaultHosts()
 	}
+	if change.AfterLeak {
+		others, err := changeOtherHosts(ctx, c, user, changed, change)
+		changed = slices.Concat(changed, others)
+		changeErr = cmp.Or(err, changeErr)
+	}
 	hostAdvice := user.adviceBesides(changed, dialect.ForStatic)
 	change.Advice = append(hostAdvice, pluginAdvice...)
 
@@ -114,6 +119,23 @@ func changePassword(ctx context.Context, c *sql.Conn, user *userAccounts, change
 	discardAdvice, discardErr := discardIfAllowed(ctx, c, user.name, changed)
 	change.Advice = append(change.Advice, discardAdvice...)
 	return cmp.Or(changeErr, discardErr)
+}
+
+// changeOtherHosts gives the new password to the accounts that have the leaked one besides those in changed, and returns their hosts. One
+// that the server refuses to change is left out, so that the advice names it.
+func changeOtherHosts(
+	ctx context.Context, c *sql.Conn, user *userAccounts, changed []string, change *dialect.PasswordChange,
+) (hosts []string, err error) {
+	for _, host := range user.hostsWithSamePassword(changed, change.Leaked) {
+		_, err := c.ExecContext(ctx, user.setPasswordAt(host, change.Secret))
+		if worthRetrying(err) {
+			return hosts, err
+		}
+		if err == nil {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts, nil
 }
 
 // runChange runs the role's statements, or else the default ones.
