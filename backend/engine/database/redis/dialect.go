@@ -29,10 +29,7 @@ func (Dialect) Traits() dialect.Traits {
 }
 
 // script is the dialect.Script of Redis: a user's rules.
-type script struct {
-	rules    Rules
-	defaults bool // the role has no statements, so rules are DefaultRules
-}
+type script struct{ rules Rules }
 
 func (s script) Empty() bool                                { return len(s.rules) == 0 }
 func (script) UsesName() bool                               { return false }
@@ -53,20 +50,10 @@ func (Dialect) Parse(p dialect.Purpose, statements []string) (dialect.Script, er
 // accepts quotes, since existing leases may have them and must still be repaired.
 func parseCreation(statements []string) (script, error) {
 	if dialect.Blank(statements) {
-		return script{rules: DefaultRules, defaults: true}, nil
+		return script{rules: DefaultRules}, nil
 	}
 	rules, err := ParseRules(statements)
 	return script{rules: rules}, err
-}
-
-// warnings returns the warnings about harmful or missing rules. They are shown when a role is written, and with each of its users.
-func (s script) warnings() []string {
-	warnings := s.rules.Warnings()
-	if s.defaults {
-		warnings = append(warnings, fmt.Sprintf("the role has no rules, so its users may read all keys (%s): write creation_statements",
-			strings.Join(s.rules, " ")))
-	}
-	return warnings
 }
 
 // Address implements dialect.Dialect.

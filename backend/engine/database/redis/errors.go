@@ -27,10 +27,10 @@ const (
 
 // Error is the failure of one node. Its text is fit for callers of the API.
 type Error struct {
-	Addr   string // the address of the node
-	Kind   Kind
-	Reason string // what has happened, and the remedy if there is one
-	unsent bool   // none of the call's commands was sent
+	Addr     string // the address of the node
+	Kind     Kind
+	Reason   string // what has happened, and the remedy if there is one
+	noEffect bool   // the call has changed nothing: its commands were not sent, or were refused
 }
 
 func (e *Error) Error() string { return e.Addr + ": " + e.Reason }

@@ -16,8 +16,7 @@ func TestWrongAndDangerousRulesAreNamed(t *testing.T) {
 	wantText(t, err, "creation_statements: rule 1 (nopass)")
 	_, err = m.try("roles/app", params{"revocation_statements": "ACL DELUSER"})
 	wantText(t, err, "not supported for Redis")
-	wantText(t, m.write("roles/app", params{"creation_statements": []any{"~*", "+@all", "(+get ~a)"}}), "after its lease has ended")
-	wantText(t, m.issue().warnings, "after its lease has ended")
+	wantText(t, m.write("roles/app", params{"creation_statements": []any{"~*", "+@all", "(+get ~a)"}}), "allow config|set")
 	m.write("roles/app", params{"creation_statements": `["~*", "+@raed"]`})
 	_, err = m.tryIssue("")
 	wantText(t, err, srv.Addr, `does not accept the rule "+@raed"`)
@@ -61,20 +60,26 @@ func TestAnIssueThatReachedNoNodeLeavesNoLease(t *testing.T) {
 	m.write("config/main", connection(listed(dbtest.StartRedis(t))))
 }
 
-func TestNoRoleGetsTheDefaultRulesUnnoticed(t *testing.T) {
+// Such a server may refuse ACL DELUSER too, so a lease could never be revoked.
+func TestAnIssueThatEveryNodeRefusesLeavesNoLease(t *testing.T) {
 	t.Parallel()
-	const readsAll = "may read all keys"
+	srv := dbtest.StartRedis(t)
+	m := newMount(t, listed(srv))
+	srv.Do("ACL", "SETUSER", dbtest.RedisUser, "-acl|setuser", "-acl|deluser")
+	_, err := m.tryIssue("")
+	wantText(t, err, "lacks the rule +acl|setuser")
+
+	// A connection with leases cannot be given another server.
+	m.write("config/main", connection(listed(dbtest.StartRedis(t))))
+}
+
+func TestARoleNeedsRules(t *testing.T) {
+	t.Parallel()
 	m := newMount(t, listed(dbtest.StartRedis(t)))
-	for _, text := range []string{"[]", " [ ]\n", `[""]`} {
-		_, err := m.try("roles/app", params{"creation_statements": text})
-		wantRefusal(t, err, "the list has no rules")
+	for _, none := range []any{nil, "", "[]", " [ ]\n", `[""]`, []any{}, []any{" "}, []any{"[]"}} {
+		_, err := m.try("roles/new", params{"db_name": "main", "creation_statements": none})
+		wantRefusal(t, err, "the role has no rules")
 	}
-	wantText(t, m.write("roles/new", params{"db_name": "main"}), readsAll)
-	for _, none := range []any{"", []any{}, []any{" "}} {
-		wantText(t, m.write("roles/app", params{"creation_statements": none}), readsAll)
-	}
-	wantText(t, m.write("roles/app", params{"default_ttl": "2h"}), readsAll)
-	wantText(t, m.issue().warnings, readsAll)
 	if got := m.write("roles/app", params{"creation_statements": `["-@all"]`}) + m.issue().warnings; got != "" {
 		t.Errorf("a role without rights has the warning %q", got)
 	}

@@ -56,7 +56,7 @@ func (n *node) do(ctx context.Context, cmds ...command) ([]*goredis.Cmd, error) 
 		return nil, err
 	}
 	if n.tripped() {
-		return nil, &Error{Addr: n.addr, Kind: Hanging, Reason: "it does not respond in time", unsent: true}
+		return nil, &Error{Addr: n.addr, Kind: Hanging, Reason: "it does not respond in time", noEffect: true}
 	}
 
 	watch := awake.Start(ctx)
@@ -104,7 +104,7 @@ func (n *node) send(ctx context.Context, cmds []command) ([]*goredis.Cmd, *Error
 	// If an idle connection was tried, the commands may have reached the node although connecting fails now.
 	fresh, failure := n.connect(ctx, n.account)
 	if failure != nil {
-		failure.unsent = c == nil
+		failure.noEffect = c == nil
 		return nil, failure
 	}
 

@@ -3,6 +3,7 @@
 package redis_test
 
 import (
+	"encoding/base64"
 	"net"
 	"net/netip"
 	"strings"
@@ -41,7 +42,7 @@ func TestAUserLivesOnEveryNodeAsLongAsItsLease(t *testing.T) {
 	}
 }
 
-func TestVaultsFieldsAndDefaultRules(t *testing.T) {
+func TestVaultsFieldsAndFormsOfRules(t *testing.T) {
 	t.Parallel()
 	srv := dbtest.StartRedis(t)
 	_, port, _ := net.SplitHostPort(srv.Addr)
@@ -50,7 +51,8 @@ func TestVaultsFieldsAndDefaultRules(t *testing.T) {
 		{"connection_url": "valkey://leasehold:" + dbtest.RedisPassword + "@" + srv.Addr + "/0", "username": "", "password": ""},
 	} {
 		m := newMount(t, config)
-		m.write("roles/app", params{"creation_statements": ""})
+		rules := base64.StdEncoding.EncodeToString([]byte(`["~*","+@read"]`))
+		m.write("roles/app", params{"creation_statements": []any{rules}, "revocation_statements": []any{"[]"}})
 		l := m.issue()
 		_, err := srv.Try(l.name, l.password, "EXISTS", "any")
 		must(t, err)

@@ -50,7 +50,6 @@ func TestALeaseWithAQuoteOutlastsAChangeOfItsConnection(t *testing.T) {
 	m := newMount(t, listed(srv))
 	m.write("roles/app", params{"creation_statements": `["~men's:*", "+@read"]`})
 	l := m.issue()
-	wantText(t, l.warnings, hasQuote)
 	m.round()
 
 	wantText(t, m.write("config/main", params{"persistence": "rewrite"}), `role "app" issues no users`)

@@ -19,7 +19,7 @@ const (
 // Rules are ACL rules that say what a user may do, but not how it logs in.
 type Rules []string
 
-// DefaultRules let a user read all keys, as in Vault.
+// DefaultRules let a user read all keys, as in Vault. They are for stored roles without rules: a new role needs some.
 var DefaultRules = Rules{"~*", "+@read"}
 
 var (
@@ -86,9 +86,6 @@ func checkRule(rule string) error {
 	return fmt.Errorf("(%.40q) is not an ACL rule: a rule begins with ~ or %% for keys, & for channels, or + or - for commands", rule)
 }
 
-// escapes are commands with which a user can keep its access after it was deleted, or delete the account that would delete it.
-var escapes = []string{"acl|setuser", "acl|deluser", "config|set", "module|load"}
-
 // QuoteHarm explains what is wrong with a rule or a name for which HasQuote is true.
 const QuoteHarm = "has a quote, which can keep Redis from starting after CONFIG REWRITE"
 
@@ -114,47 +111,16 @@ func (r Rules) RewriteHarm() string {
 	return ""
 }
 
-// Warnings returns a warning if the rules let a user outlive its lease, and one if they would corrupt a rewritten configuration.
+// Warnings returns a warning if the rules allow CONFIG SET without naming it, and one if they would corrupt a rewritten configuration.
 func (r Rules) Warnings() (warnings []string) {
-	if allowed := slices.DeleteFunc(slices.Clone(escapes), func(command string) bool { return !r.allow(command) }); len(allowed) > 0 {
-		warnings = append(warnings, fmt.Sprintf("the rules allow %s, with which a user can keep its access after its lease has ended: "+
-			"add -@admin at their end", strings.Join(allowed, ", ")))
+	// Applications need this command, as for keyspace notifications, and no rule can limit it to some settings.
+	if slices.ContainsFunc(r.parts(), func(p part) bool { return p.impliesOnly("config|set") }) {
+		warnings = append(warnings, "the rules allow config|set, with which a user can give default a password that outlives its lease: "+
+			"add -config at their end, or +config|set if it is needed")
 	}
 
 	if harm := r.RewriteHarm(); harm != "" {
 		warnings = append(warnings, "a rule "+harm+", so no user is issued with Sentinel or persistence=rewrite: match it with ?")
 	}
 	return warnings
-}
-
-// allow reports whether the rules, or one of their selectors, allow a command of escapes. All of those are in the same categories.
-func (r Rules) allow(command string) bool {
-	parent, _, _ := strings.Cut(command, "|")
-	names := []string{command, parent, "@all", "@admin", "@dangerous", "@slow"}
-
-	// The last rule that covers the command decides, separately for the root and for each selector. current points to the result for the
-	// part that is being read.
-	var root, selector, bySelector bool
-	current := &root
-	for _, rule := range r {
-		rule, opens := strings.CutPrefix(strings.ToLower(rule), "(")
-		if opens {
-			selector = false
-			current = &selector
-		}
-		rule, closes := strings.CutSuffix(rule, ")")
-
-		switch {
-		case rule == "allcommands", rule == "nocommands":
-			*current = rule == "allcommands"
-		case len(rule) > 1 && (rule[0] == '+' || rule[0] == '-') && slices.Contains(names, rule[1:]):
-			*current = rule[0] == '+'
-		}
-
-		if closes && current == &selector {
-			bySelector = bySelector || selector
-			current = &root
-		}
-	}
-	return root || bySelector
 }

@@ -14,11 +14,7 @@ import (
 // Create implements dialect.Logins.
 func (d *Deployment) Create(ctx context.Context, l *dialect.Login) ([]string, error) {
 	s, _ := l.Script.(script)
-	warnings, err := d.createUser(ctx, &dialect.User{Name: l.Name, Hash: Hash(l.Secret), Rules: s.rules})
-	if err != nil {
-		return nil, err
-	}
-	return append(warnings, s.warnings()...), nil
+	return d.createUser(ctx, &dialect.User{Name: l.Name, Hash: Hash(l.Secret), Rules: s.rules})
 }
 
 // Renew implements dialect.Logins. It calls no node: users do not expire, a missing one is left to the repairs, and leases must survive an

@@ -36,7 +36,7 @@ func addToUser(u *dialect.User) command { return setUserAfter("resetkeys", u) }
 func setUserAfter(reset string, u *dialect.User) command {
 	// The channels are reset separately, because reset grants all of them before Redis 7.
 	cmd := command{"ACL", "SETUSER", u.Name, reset, "resetchannels", "on", "#" + u.Hash}
-	for _, rule := range u.Rules {
+	for _, rule := range Rules(u.Rules).confined() {
 		cmd = append(cmd, rule)
 	}
 	return cmd
@@ -47,6 +47,9 @@ type users struct {
 	// order is a read-write lock that can be waited for with a context. Creations and deletions share it. A repair holds it alone, from
 	// its last check of the leases until the node's response, so that it cannot undo one of them.
 	order *semaphore.Weighted
+
+	// accountInDoubt means that the node may have read its file, or has refused the first password of the account (see revert.go).
+	accountInDoubt atomic.Bool
 
 	changes atomic.Uint64 // counts the changes that have to be saved
 	saving  chan struct{} // has an element during a save, and guards saved
@@ -121,9 +124,9 @@ func (d *Deployment) createUser(ctx context.Context, u *dialect.User) (warnings 
 		return nil, &dialect.Unsent{Err: doubt}
 	}
 
-	// If no node can have got the command, the engine does not have to drop the user again.
+	// If no node can have carried out the command, the engine does not have to drop the user again.
 	errs := each(members, func(_ int, m member) error { return m.create(ctx, u) })
-	if !slices.ContainsFunc(errs, mayHaveArrived) {
+	if !slices.ContainsFunc(errs, mayHaveWorked) {
 		return nil, &dialect.Unsent{Err: awaited(members, errs)}
 	}
 
@@ -152,10 +155,10 @@ func (d *Deployment) createUser(ctx context.Context, u *dialect.User) (warnings 
 	return warnings, nil
 }
 
-// mayHaveArrived reports whether a call with this result may have reached its node. That includes one that has succeeded.
-func mayHaveArrived(err error) bool {
+// mayHaveWorked reports whether a call with this result may have changed its node. That includes one that has succeeded.
+func mayHaveWorked(err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	return !ok || !e.unsent
+	return !ok || !e.noEffect
 }
 
 // create writes a user to the node for an issuance, and saves the node's users.
@@ -166,17 +169,22 @@ func (n *node) create(ctx context.Context, u *dialect.User) error {
 
 	// The write is recorded before it is sent too, so that a round that runs meanwhile knows of the new password.
 	n.users.note(u.Name, write{hash: u.Hash})
-	_, err := n.do(ctx, setUser(u))
+	replies, err := n.do(ctx, setUser(u))
 	n.users.note(u.Name, write{hash: u.Hash, confirmed: err == nil})
 	n.users.order.Release(1)
+
+	// A node that refuses SETUSER has changed nothing. It may refuse DELUSER too, so a lease for this user could never be revoked.
+	if e, ok := errors.AsType[*Error](err); ok && replies != nil && e.Kind == Refused {
+		e.noEffect = true
+	}
 	if err != nil {
 		return err
 	}
 
-	// The node has the user now, so the error must not say that nothing was sent, even if the save was not.
+	// The node has the user now, so the error must not say that nothing has changed, even if the save had no effect.
 	if err := n.changed(ctx); err != nil {
 		if e, ok := errors.AsType[*Error](err); ok {
-			e.unsent = false
+			e.noEffect = false
 		}
 		return err
 	}

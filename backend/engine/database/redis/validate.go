@@ -41,17 +41,15 @@ func (Dialect) CheckConnection(c *dialect.Connection) error {
 	return nil
 }
 
-// CheckRole implements dialect.Validator. It refuses an empty list, and warns of harmful rules.
-func (Dialect) CheckRole(creation []string, emptyList bool) (advice []string, err error) {
-	// An empty list looks like no rights, but would give the default ones.
-	if emptyList {
-		return nil, errors.New("creation_statements: the list has no rules, so users could read all keys: " +
-			`write rules such as ["~app:*", "+@read"], or ["-@all"] for no rights`)
+// CheckRole implements dialect.Validator. It refuses a role without rules, and warns of harmful ones.
+func (Dialect) CheckRole(creation []string, _ bool) (advice []string, err error) {
+	// Statements that are no rules may be SQL for a connection that does not exist yet.
+	rules, err := ParseRules(creation)
+	if err == nil && len(rules) == 0 {
+		return nil, errors.New(`creation_statements: the role has no rules: write some, such as ["~app:*", "+@read"], ` +
+			`or ["~*", "+@read"] to let its users read all keys`)
 	}
-
-	// The error is ignored, because the statements may be SQL for a connection that does not exist yet. They then get no warning.
-	s, _ := parseCreation(creation)
-	return s.warnings(), nil
+	return rules.Warnings(), nil
 }
 
 // CheckIssue returns an error if a user of the role would corrupt the configuration that the nodes rewrite.
