@@ -135,6 +135,11 @@ func (c *connection) settlePasswords(req *backend.Request, in *field.Reader, bef
 		if c.distributed() {
 			setOption(c, writtenKey, c.Password)
 		}
+
+		// Tools send the first password again and again. Only another one is newer than the last rotation (see retiredPasswords).
+		if c.distributed() && c.SetAside != nil && c.Password != before.writtenPassword() {
+			setOption(c, supersededKey, digest(c.SetAside.Passwords[0]))
+		}
 	}
 
 	// Passwords that are set aside for this very account are put back, unless the written password is about to be verified. That one

@@ -68,7 +68,7 @@ func (b *Backend) compareNodes(ctx context.Context, r *backend.Round) (next leas
 			return nil
 		}
 
-		c := &comparison{Round: r, pool: p, name: name}
+		c := &comparison{Round: r, pool: p, name: name, rotations: b.rotations}
 		runErr := c.run(ctx)
 		storeErr := c.storeAnnounced(ctx)
 		return errors.Join(runErr, storeErr)
@@ -117,6 +117,8 @@ type comparison struct {
 	name    string          // the name of the connection
 	listing dialect.Listing // the users that the nodes had at the start of the round
 
+	rotations *backend.KeyedLock // the lock that rotate-root holds
+
 	// Each call of goal sets these anew.
 	withheld int   // the number of users that are missing, and are put back only if an operator asks for it
 	leaseErr error // an error about a lease that cannot be read, or whose user harms the nodes
@@ -133,6 +135,9 @@ func (c *comparison) run(ctx context.Context) error {
 	if allOrNoneResponded {
 		reportCheck(ctx, c.Request, c.name, c.pool.dialect, c.listing.Err())
 	}
+
+	// The account comes first, since whoever knows its former password can grant any right.
+	accountErr := c.restoreAccount(ctx)
 
 	var changeErr error
 	if !c.listing.Meets(c.goal()) {
@@ -155,7 +160,7 @@ func (c *comparison) run(ctx context.Context) error {
 			`revoke those that were revoked since, then run "leasehold write -f %srepair/%s"`, leases(c.withheld), c.Mount.Path, c.name))
 	}
 
-	if err := errors.Join(c.listing.Err(), changeErr, c.leaseErr, c.pool.nodes.Unusable()); err != nil {
+	if err := errors.Join(c.listing.Err(), accountErr, changeErr, c.leaseErr, c.pool.nodes.Unusable()); err != nil {
 		return fmt.Errorf("connection %q: %w", c.name, err)
 	}
 	return nil

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
 // absentUser is a name that no user has: servers refuse names with a space.
@@ -58,22 +56,8 @@ func (n *node) check(ctx context.Context, known int) (problems []string) {
 
 	// Each further check returns one warning, or "". If ACL USERS has failed, there are no names to check.
 	names, _ := replies[0].StringSlice()
-	remarks := []string{n.checkRewrite(ctx), n.checkNames(names), n.checkInfo(ctx, known), n.checkDefaultUser(ctx), n.checkPassword(ctx)}
+	remarks := []string{n.checkRewrite(ctx), n.checkNames(names), n.checkInfo(ctx, known), n.checkDefaultUser(ctx)}
 	return append(problems, slices.DeleteFunc(remarks, func(text string) bool { return text == "" })...)
-}
-
-// checkPassword returns a warning if a node that saves its users has gone back to a former password of the account; otherwise "".
-func (n *node) checkPassword(ctx context.Context) string {
-	if n.config.Persistence.command() == nil || len(n.account.Passwords) < 2 {
-		return ""
-	}
-
-	// The first password is the current one. The account has logged in, so a node that refuses this one has accepted another.
-	current := dialect.Credential{Username: n.account.Username, Password: n.account.Passwords[0]}
-	if refusals, err := n.refusals(ctx, []dialect.Credential{current}); err != nil || refusals[0] == nil {
-		return ""
-	}
-	return n.addr + ": the account has a former password there, as after an old file was loaded: run rotate-root"
 }
 
 // checkRewrite returns a warning if persistence is rewrite and the node has an aclfile, or may have one; otherwise "".

@@ -99,15 +99,3 @@ func TestTheCheckFindsAnOpenDefaultUser(t *testing.T) {
 		t.Errorf("the check has left %s keys (%v)", keys, err)
 	}
 }
-
-func TestTheCheckFindsANodeThatHasLostARotation(t *testing.T) {
-	t.Parallel()
-	srv := dbtest.StartRedis(t)
-	m := newMount(t, params{"nodes": srv.Addr, "persistence": "rewrite"})
-	m.write("rotate-root/main", nil)
-	if got := m.write("check/main", nil); strings.Contains(got, "former password") {
-		t.Errorf("after a rotation the check says %q", got)
-	}
-	srv.Do("ACL", "SETUSER", dbtest.RedisUser, "resetpass", ">"+dbtest.RedisPassword)
-	m.wantCheck("has a former password")
-}

@@ -64,9 +64,13 @@ func (n *node) connect(ctx context.Context, account Account) (*conn, *Error) {
 		},
 	})
 
-	if failure := c.logIn(ctx, account); failure != nil {
+	refused, failure := c.logIn(ctx, account)
+	if failure != nil {
 		c.close()
 		return nil, failure
+	}
+	if refused > 0 {
+		n.users.accountInDoubt.Store(true)
 	}
 	return c, nil
 }
@@ -87,8 +91,8 @@ func handshake(ctx context.Context, socket net.Conn, addr string, config *tls.Co
 	return secure, nil
 }
 
-// logIn tries the account's passwords in order, until one is accepted. If none is, it returns the last error.
-func (c *conn) logIn(ctx context.Context, account Account) (failure *Error) {
+// logIn tries the account's passwords in order, until one is accepted, and counts the refused ones. If all fail, it returns the last error.
+func (c *conn) logIn(ctx context.Context, account Account) (refused int, failure *Error) {
 	for _, password := range account.Passwords {
 		cmd := command{"AUTH", account.Username, password}
 		if account.Username == "" {
@@ -99,8 +103,9 @@ func (c *conn) logIn(ctx context.Context, account Account) (failure *Error) {
 		if _, failure = c.send(ctx, []command{cmd}); failure == nil || failure.Kind != Login {
 			break
 		}
+		refused++
 	}
-	return failure
+	return refused, failure
 }
 
 // send sends commands as one pipeline. The error is that of the first one that failed, unless that is ignored (see excuses). If there are

@@ -52,11 +52,13 @@ func (u *users) noteLoads(server, stats *goredis.Cmd) {
 	case restarted || ranACLLoad:
 		// No earlier write can be relied on, so the repairs write each user again.
 		clear(u.written)
+		u.accountInDoubt.Store(true)
 		u.loads++
 		u.lastLoad = time.Now()
 
 	case hidesLoads && time.Since(u.lastLoad) > blindLoadPeriod:
 		// A load that is only assumed counts for the passwords of static users (see Unsettled). The users of leases are not written again.
+		u.accountInDoubt.Store(true)
 		u.loads++
 		u.lastLoad = time.Now()
 	}
