@@ -122,9 +122,12 @@ func refuseFolderOfSecrets(ctx context.Context, conn *kit.Connection, c *client.
 		return nil
 	}
 
-	// If the mount cannot be found, the request itself is going to say why.
-	found, err := c.WithWrapTTL(0).MountAt(ctx, kit.CleanPath(path))
-	if err != nil || (found.Data.Type != "kv" && found.Data.Type != "generic") {
+	// A mount that is not found may be of kv, as when the path begins with a namespace. The request would succeed then.
+	mayBeKV := !strings.Contains("/"+path, "/sys/") && !strings.Contains("/"+path, "/auth/")
+	if found, err := c.WithWrapTTL(0).MountAt(ctx, kit.CleanPath(path)); err == nil {
+		mayBeKV = found.Data.Type == "kv" || found.Data.Type == "generic"
+	}
+	if !mayBeKV {
 		return nil
 	}
 	return refusal
