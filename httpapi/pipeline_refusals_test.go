@@ -210,3 +210,13 @@ func TestAHostWhosePrefixHasLostADigitIsRefused(t *testing.T) {
 			exchange{"POST", "auth/approle/role/a", `{"token_bound_cidrs":"10.0.0.5/24,0.0.0.0/0,fc00::/7"}`, 204, ""})
 	})
 }
+
+// The command line makes a list of a key that is repeated.
+func TestATypedListOfBlanksIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, typed := newRigWithMounts(t, "auth/approle"), header(client.TypedBlanksHeader, "true")
+		for _, list := range []string{`["",""]`, `","`} {
+			says(t, list, r.root("POST", "auth/approle/role/a", `{"secret_id_bound_cidrs":`+list+`}`, typed), 400, "is blank")
+		}
+	})
+}

@@ -94,8 +94,9 @@ func (t *Table) RefuseTypedBlanks(params map[string]any) error {
 	for _, f := range t.Fields() {
 		name, _ := in.SentAs(f.Name)
 		text, isText := params[name].(string)
+		isBlank := f.isBlank(params[name]) || (isText && strings.TrimSpace(text) == "")
 		mayBeBlank := (f.Empty() == "" && f.Restriction == nil) || slices.Contains(blankInGuides, name)
-		if !isText || strings.TrimSpace(text) != "" || mayBeBlank {
+		if !isBlank || mayBeBlank {
 			continue
 		}
 

@@ -133,10 +133,10 @@ func refuseFolderOfSecrets(ctx context.Context, conn *kit.Connection, c *client.
 	return refusal
 }
 
-// isBlankPair reports whether an argument has the form KEY=, as with a variable that is not set.
+// isBlankPair reports whether an argument has the form "KEY=" or "KEY=,", as with variables that are not set.
 func isBlankPair(arg string) bool {
 	_, value, isPair := strings.Cut(arg, "=")
-	return isPair && strings.TrimSpace(value) == ""
+	return isPair && strings.TrimSpace(strings.ReplaceAll(value, ",", "")) == ""
 }
 
 func listCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
