@@ -220,3 +220,10 @@ func TestATypedListOfBlanksIsRefused(t *testing.T) {
 		}
 	})
 }
+
+func TestATypedBlankPeriodGivesNoTokenThatNeverExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		got := newRig(t).root("POST", "auth/token/create", `{"period":""}`, header(client.TypedBlanksHeader, "true"))
+		says(t, "the token", got, 400, "period is blank")
+	})
+}

@@ -84,8 +84,8 @@ func (t *Table) RefuseBlanks(stored Shown, params map[string]any) error {
 	return nil
 }
 
-// blankInGuides are the fields that widely copied guides for Vault leave blank on purpose.
-var blankInGuides = []string{"token_period", "period", "secret_id_ttl"}
+// blankInGuides are the fields of roles that widely copied guides for Vault leave blank on purpose.
+var blankInGuides = []string{"token_period", "secret_id_ttl"}
 
 // RefuseTypedBlanks returns an error for a blank from a caller that sends one only where its user has typed it, whatever is stored. Only a
 // text that restricts nothing may be blank then, and the fields in blankInGuides.
@@ -95,7 +95,7 @@ func (t *Table) RefuseTypedBlanks(params map[string]any) error {
 		name, _ := in.SentAs(f.Name)
 		text, isText := params[name].(string)
 		isBlank := f.isBlank(params[name]) || (isText && strings.TrimSpace(text) == "")
-		mayBeBlank := (f.Empty() == "" && f.Restriction == nil) || slices.Contains(blankInGuides, name)
+		mayBeBlank := (f.Empty() == "" && f.Restriction == nil) || slices.Contains(blankInGuides, f.Name)
 		if !isBlank || mayBeBlank {
 			continue
 		}
