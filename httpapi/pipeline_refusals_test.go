@@ -227,3 +227,12 @@ func TestATypedBlankPeriodGivesNoTokenThatNeverExpires(t *testing.T) {
 		says(t, "the token", got, 400, "period is blank")
 	})
 }
+
+// A file or a here-document may begin with white space.
+func TestAJSONListInATextMayBeIndented(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newRig(t).wantExchanges(t,
+			exchange{"POST", "auth/token/roles/a", `{"allowed_policies_glob":"*","disallowed_policies":"  [\"admin\",\"ops\"]"}`, 204, ""},
+			exchange{"POST", "auth/token/create/a", `{"policies":["admin"]}`, 400, "admin"})
+	})
+}

@@ -237,7 +237,7 @@ func ParseStrings(v any) ([]string, error) {
 
 		// The command line sends only texts, so that is how a JSON list arrives from it. Split at its commas, it would match nothing.
 		var parts []string
-		if !strings.HasPrefix(s, "[") || json.Unmarshal([]byte(s), &parts) != nil || slices.Contains(parts, "") {
+		if !strings.HasPrefix(strings.TrimSpace(s), "[") || json.Unmarshal([]byte(s), &parts) != nil || slices.Contains(parts, "") {
 			parts = strings.Split(s, ",")
 		}
 		for _, part := range parts {
