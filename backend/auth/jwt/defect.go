@@ -30,14 +30,24 @@ func (r *role) Defect() *backend.Defect {
 // namesSomebody reports whether the role has a condition that tells its clients from the others of the issuer. An audience does not, since
 // at many issuers a client chooses its own.
 func (r *role) namesSomebody() bool {
-	for name := range r.BoundClaims {
-		if !slices.Contains(impersonalClaims, strings.TrimPrefix(name, "/")) {
+	for path, value := range r.BoundClaims {
+		name := strings.TrimPrefix(path, "/")
+
+		// "$OWNER*" becomes this if the variable is not set. Only for sub is it the way to say "everybody".
+		matchesAll := r.BoundClaimsType == claimsGlob && name != "sub" && hasOnlyWildcard(value)
+		if !matchesAll && !slices.Contains(impersonalClaims, name) {
 			return true
 		}
 	}
 
 	bindsNetworks := len(r.BoundCIDRs) > 0 && !slices.ContainsFunc(r.BoundCIDRs, isEveryAddress)
 	return r.BoundSubject != "" || len(r.GroupPolicies) > 0 || bindsNetworks
+}
+
+// hasOnlyWildcard reports whether the value of a bound claim is the pattern *, or a list that has it.
+func hasOnlyWildcard(value any) bool {
+	list, _ := value.([]any)
+	return value == "*" || slices.Contains(list, "*")
 }
 
 // isEveryAddress reports whether a network is 0.0.0.0/0 or ::/0.

@@ -23,10 +23,13 @@ func TestARoleSaysWhoMayLogIn(t *testing.T) {
 		{params{"bound_claims": params{"aud": "leasehold", "/iss": "x", "email_verified": true}}, true},
 		{params{"token_bound_cidrs": "10.0.0.0/8,0.0.0.0/0"}, true},
 		{params{"bound_subject": "job", "max_age": "1h"}, true},
+		{params{"bound_claims_type": "glob", "bound_claims": params{"repository": "*"}}, true},
+		{params{"bound_claims_type": "glob", "bound_claims": params{"repository": []any{"acme/*", "*"}}}, true},
 
 		{params{"bound_subject": "job"}, false},
 		{params{"bound_claims": params{"aud": "leasehold", "repository": "acme/app"}}, false},
 		{params{"bound_claims_type": "glob", "bound_claims": params{"sub": "*"}}, false},
+		{params{"bound_claims_type": "glob", "bound_claims": params{"repository": "acme/*", "ref": "*"}}, false},
 		{params{"groups_claim": "groups", "group_policies": params{"shop": "read"}}, false},
 		{params{"token_bound_cidrs": "10.0.0.0/8"}, false},
 		{params{"bound_subject": "ann", "max_age": "1h", "allowed_redirect_uris": "https://app.example/"}, false},
