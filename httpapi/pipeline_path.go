@@ -130,9 +130,29 @@ func (c *call) readPath() error {
 		return err
 	}
 
+	if err := refuseMisspeltNamespace(c.r.Header); err != nil {
+		return err
+	}
+
 	c.askedNS = withoutRoot(c.r.Header.Get(headerNamespace))
 	c.trailingSlash = strings.HasSuffix(p, "/")
 	c.fullPath = strings.TrimSuffix(p, "/")
+	return nil
+}
+
+// refuseMisspeltNamespace refuses a header that was meant to name the namespace. The call would act in the root namespace instead.
+func refuseMisspeltNamespace(header http.Header) error {
+	if header[headerNamespace] != nil {
+		return nil
+	}
+
+	for name := range header {
+		isNear := strings.HasPrefix(name, "X-Vault-N") && name != headerNoForward
+		if isNear || name == "Vault-Namespace" || name == "X-Bao-Namespace" || name == internalPrefix+"Namespace" {
+			return lease.Invalidf("nothing was done: the header %q is not read: a namespace is named with %s",
+				field.ShownName(name), headerNamespace)
+		}
+	}
 	return nil
 }
 

@@ -236,3 +236,38 @@ func TestAJSONListInATextMayBeIndented(t *testing.T) {
 			exchange{"POST", "auth/token/create/a", `{"policies":["admin"]}`, 400, "admin"})
 	})
 }
+
+func TestATypedBlankDoesNotMoveAQuotaToTheWholeCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const path, body = "sys/quotas/rate-limit/q", `{"path":"","rate":400}`
+		r := newRig(t)
+		says(t, "typed", r.root("POST", path, body, header(client.TypedBlanksHeader, "true")), 400, "path is blank")
+		want(t, "from Terraform", r.root("POST", path, body), 204)
+	})
+}
+
+func TestAMisspeltHeaderOfTheNamespaceIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, follower := lockRig(t)
+		defer r.Lead()()
+
+		write := func(name string) reply {
+			return ask(t, follower, "POST", "sys/policy/p", lessortest.RootToken, `{"policy":"# none"}`, header(name, "shop"))
+		}
+		for _, name := range []string{"X-Vault-Namspace", "x-vault-ns", "Vault-Namespace", "X-Bao-Namespace"} {
+			says(t, name, write(name), 400, "X-Vault-Namespace")
+		}
+		want(t, "the policy", r.root("GET", "sys/policy/p", ""), 404)
+		want(t, "a proxy's header", write("X-Namespace"), 204)
+	})
+}
+
+func TestAnAccessorIsNotRevokedAsAToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		token, accessor := r.newTokenOf("")
+
+		says(t, "the accessor", r.root("POST", "auth/token/revoke", `{"token":"`+accessor+`"}`), 400, "this is an accessor")
+		want(t, "its token", r.root("POST", "auth/token/revoke", `{"token":"`+token+`"}`), 204)
+	})
+}

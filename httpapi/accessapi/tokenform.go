@@ -1,6 +1,8 @@
 package accessapi
 
 import (
+	"errors"
+
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
@@ -13,6 +15,9 @@ func malformed(unknown *lease.Error, form error) error {
 	}
 	return &lease.Error{Code: lease.Invalid, ErrorCode: unknown.ErrorCode, Message: unknown.Message, Details: []string{form.Error()}}
 }
+
+var errAccessorAsToken = malformed(lease.ErrBadToken,
+	errors.New("this is an accessor, not a token: send it as accessor to the path that ends in -accessor, or add -accessor to the command"))
 
 // checkBearer returns an error if a text that no token has could not be the secret of one either.
 func checkBearer(bearer string) error {

@@ -146,10 +146,16 @@ func findToken(state *fsm.State, c route.Call, ns route.Namespace, find func(*fs
 // byBearer is findToken for the token with this secret, in the call's namespace. A text that cannot be a token is an error.
 func (h *tokenHandlers) byBearer(c route.Call, bearer string) (tokenDetails, bool, error) {
 	d, ok, err := h.byBearerIn(c, c.Namespace(), bearer)
-	if err == nil && !ok {
-		err = checkBearer(bearer)
+	if err != nil || ok {
+		return d, ok, err
 	}
-	return d, ok, err
+
+	// A chosen token can have the form of an accessor, so only the state tells that a revocation would miss a living token.
+	asAccessor := func(v *fsm.View) *lease.Token { return v.TokenByAccessor(bearer) }
+	if _, isAccessor := findToken(h.state, c, c.Namespace(), asAccessor); isAccessor {
+		return d, false, errAccessorAsToken
+	}
+	return d, false, checkBearer(bearer)
 }
 
 // byBearerIn is findToken for the token with this secret, in any namespace.

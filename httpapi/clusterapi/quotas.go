@@ -25,8 +25,10 @@ var (
 	// quotaName and quotaScope are the fields that lease quotas and rate limits have in common.
 	quotaName  = param.InPath("name", "The name of the quota.")
 	quotaScope = []field.Field{quotaName,
-		param.Path("path", "The scope: empty for the whole cluster, else a namespace, a mount or a path below it."),
-		param.LoginRole("role", "Limits the logins with this role; path is then the auth method."),
+		param.Path("path", "The scope: empty for the whole cluster, else a namespace, a mount or a path below it.").
+			Restricting(field.Restricts("the quota is now one for the whole cluster")),
+		param.LoginRole("role", "Limits the logins with this role; path is then the auth method.").
+			Restricting(field.Restricts("all roles now share the quota")),
 		param.Flag("inheritable", "Whether it also applies to child namespaces. Default for a namespace: true."),
 	}
 	leaseQuotaFields = field.NewTable(append(quotaScope[:len(quotaScope):len(quotaScope)],
