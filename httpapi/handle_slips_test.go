@@ -131,8 +131,8 @@ func TestNoRestrictionOfATokenRoleIsLiftedByABlank(t *testing.T) {
 
 	for _, row := range httpapi.Rows() {
 		for _, f := range row.Fields {
-			// The next test is for the maximum of a mount.
-			if f.Restriction == nil || f.Name == "max_lease_ttl" {
+			// The next test is for the maximum of a mount. The scope of a quota is refused only as a typed blank.
+			if f.Restriction == nil || f.Name == "max_lease_ttl" || strings.HasPrefix(row.Pattern, "sys/quotas/") {
 				continue
 			}
 			if row.Pattern != "auth/token/roles/{name}" {

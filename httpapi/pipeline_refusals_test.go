@@ -271,3 +271,18 @@ func TestAnAccessorIsNotRevokedAsAToken(t *testing.T) {
 		want(t, "its token", r.root("POST", "auth/token/revoke", `{"token":"`+token+`"}`), 204)
 	})
 }
+
+func TestATypedBlankKeepsAStoredPeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "auth/approle")
+		want(t, "the role", r.root("POST", "auth/approle/role/a", `{"token_period":"1h"}`), 204)
+		want(t, "the blank", r.root("POST", "auth/approle/role/a", `{"token_period":""}`, header(client.TypedBlanksHeader, "true")), 400)
+	})
+}
+
+func TestACommaInAnItemOfDisallowedPoliciesIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const body = `{"allowed_policies_glob":["*"],"disallowed_policies":["admin,ops"]}`
+		want(t, "the role", newRig(t).root("POST", "auth/token/roles/a", body), 400)
+	})
+}

@@ -31,6 +31,7 @@ type Role[T any] interface {
 	// These come with tokenparams.Params.
 	NoteCreation(req *backend.Request)
 	Current(further ...string) *backend.CurrentRole
+	NetworkDefect() *backend.Defect
 }
 
 // leveled is implemented by a Role that can have settings which older leaders would ignore.
@@ -44,8 +45,11 @@ type fallible interface {
 }
 
 // defectOf returns the defect of a role, nil if it has none.
-func defectOf(role any) *backend.Defect {
-	if r, ok := role.(fallible); ok {
+func defectOf[T any, R Role[T]](role R) *backend.Defect {
+	if d := role.NetworkDefect(); d != nil {
+		return d
+	}
+	if r, ok := any(role).(fallible); ok {
 		return r.Defect()
 	}
 	return nil
@@ -139,7 +143,7 @@ func (r Roles[T, R]) write(ctx context.Context, req *backend.Request, name strin
 
 		in := r.read(req.Params)
 		R(role).Read(in)
-		if d := defectOf(role); d != nil {
+		if d := defectOf(R(role)); d != nil {
 			in.FailUnsafef("the role %s: %s", d.What, d.Remedy)
 		}
 		if err := in.Err(); err != nil {
@@ -180,7 +184,7 @@ func (r Roles[T, R]) FindDefects(store backend.Store) (found []backend.Defect) {
 			continue
 		}
 
-		if d := defectOf(role); d != nil {
+		if d := defectOf(R(role)); d != nil {
 			d.Path = r.path + "/" + name
 			found = append(found, *d)
 		}

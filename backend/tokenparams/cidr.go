@@ -63,6 +63,16 @@ func CheckCIDR(text string) error {
 	return err
 }
 
+// NetworkDefect returns the defect of a stored network that CheckCIDR refuses, without the Path; nil if there is none.
+func (p *Params) NetworkDefect() *backend.Defect {
+	for _, text := range p.WrittenCIDRs {
+		if err := CheckCIDR(text); err != nil {
+			return &backend.Defect{What: "is bound to the network " + text, Remedy: "it " + err.Error()}
+		}
+	}
+	return nil
+}
+
 // minHostBits is the length of the shortest prefix that people write after the address of one of their hosts.
 const minHostBits = 8
 

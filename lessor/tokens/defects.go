@@ -2,6 +2,8 @@ package tokens
 
 import (
 	"math"
+	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
@@ -10,9 +12,18 @@ import (
 
 // defect returns why a role grants more than it seems to, without the Path; nil if it does not.
 func (r *Role) defect() *backend.Defect {
+	// A shell or a template has joined several names.
+	isJoined := func(name string) bool { return strings.ContainsAny(name, `,[]"`) }
+
 	switch {
-	case r.allows():
-		return nil
+	case slices.ContainsFunc(slices.Concat(r.DisallowedPolicies, r.DisallowedPoliciesGlob), isJoined):
+		return &backend.Defect{
+			What:   "disallows a name with a comma, a bracket or a quote, and so not the policies that it seems to",
+			Remedy: `send each name as an item of its own, as in ["a","b"]`,
+		}
+
+	case r.NetworkDefect() != nil, r.allows():
+		return r.NetworkDefect()
 
 	case r.disallows():
 		return &backend.Defect{
