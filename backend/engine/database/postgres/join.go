@@ -89,21 +89,6 @@ func reversalToSignal(ctx context.Context, conn *pgconn.PgConn, name string) (re
 	return readReversals(conn, results[0])[name], nil
 }
 
-// query runs queries in a transaction of their own, with the reversal in effect. The reversal is then rolled back, which does not bring
-// back the sessions that the queries have ended.
-func (r reversal) query(ctx context.Context, conn *pgconn.PgConn, queries ...string) ([]*pgconn.Result, error) {
-	if len(r.steps) == 0 {
-		return query(ctx, conn, queries...)
-	}
-
-	first := append([]string{beginWrite, pinSettings, lockBriefly}, r.steps...)
-	results, err := run(ctx, conn, slices.Concat(first, queries, []string{"ROLLBACK"})...)
-	if err != nil {
-		return nil, err
-	}
-	return results[len(first) : len(first)+len(queries)], nil
-}
-
 // apply makes the reversal within a transaction. The caller must call undoForOwner before it commits.
 func (r reversal) apply(ctx context.Context, conn *pgconn.PgConn) error {
 	if len(r.steps) == 0 {

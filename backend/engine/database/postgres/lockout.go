@@ -88,14 +88,13 @@ type bulkChange struct {
 	at    *server
 	steps func(name string) []string // returns the statements for one login
 	todo  [][]string                 // the names for each transaction that is still to run
-	// trial, if set, is a query that runs at the end of each transaction, which is then rolled back instead of committed.
-	trial string
+	// trial, if set, is called with the logins of each transaction at its end. The transaction is then rolled back instead of committed.
+	trial func(names []string) error
 
-	rows    [][][]byte // the rows that trial has returned
-	done    []string   // the logins whose transaction has succeeded
-	locked  []string   // the logins that were skipped because of another session
-	lockErr error      // the error for the last of those
-	refusal error      // the error for a login that was skipped for a reason other than a lock or its absence
+	done    []string // the logins whose transaction has succeeded
+	locked  []string // the logins that were skipped because of another session
+	lockErr error    // the error for the last of those
+	refusal error    // the error for a login that was skipped for a reason other than a lock or its absence
 }
 
 func (s *server) newBulkChange(names []string, steps func(name string) []string) *bulkChange {
@@ -140,18 +139,14 @@ func (b *bulkChange) next(ctx context.Context, conn *pgconn.PgConn) error {
 		}
 	}
 
-	last := []string{"COMMIT"}
-	if b.trial != "" {
-		last = []string{b.trial, "ROLLBACK"}
+	if b.trial == nil {
+		steps = append(steps, "COMMIT")
 	}
 
-	results, err := run(ctx, conn, append(steps, last...)...)
+	results, err := run(ctx, conn, steps...)
 	if err == nil {
-		if b.trial != "" {
-			b.rows = append(b.rows, results[len(steps)].Rows...)
-		}
 		b.done = append(b.done, names...)
-		return nil
+		return b.endTrial(ctx, conn, names)
 	}
 
 	// Find the login whose statement has failed. A failure of any other step is not about one login.
@@ -163,6 +158,18 @@ func (b *bulkChange) next(ctx context.Context, conn *pgconn.PgConn) error {
 	// The transaction is repeated without the login at fault, in two parts: the names before it, and those after it.
 	b.todo = slices.Insert(b.todo, 0, names[:i], names[i+1:])
 	_, err = run(ctx, conn, "ROLLBACK")
+	return err
+}
+
+// endTrial calls trial, if there is one, and rolls its transaction back.
+func (b *bulkChange) endTrial(ctx context.Context, conn *pgconn.PgConn, names []string) error {
+	if b.trial == nil {
+		return nil
+	}
+	if err := b.trial(names); err != nil {
+		return err
+	}
+	_, err := run(ctx, conn, "ROLLBACK")
 	return err
 }
 

@@ -61,14 +61,12 @@ func (a *adviser) warnOfRoles(text string, hasFault func(dialect.Role) bool) {
 	}
 }
 
-// checkPgpool warns if the connection leads through a Pgpool-II that takes an ended session for a dead server.
+// checkPgpool warns if the connection leads through a Pgpool-II, but also ends sessions past it, at replicas (see terminate.go).
 func (a *adviser) checkPgpool(ctx context.Context) error {
-	// Pgpool-II answers these commands itself. Any other server refuses them.
-	_, err := a.conn.Exec(ctx, "SHOW pool_version").ReadAll()
-	if errors.As(err, new(*pgconn.PgError)) {
+	if len(a.server.replicas) == 0 {
 		return nil
 	}
-	if err != nil {
+	if behind, err := behindPgpool(ctx, a.conn); !behind {
 		return err
 	}
 
@@ -76,7 +74,7 @@ func (a *adviser) checkPgpool(ctx context.Context) error {
 	for _, setting := range []string{"failover_on_backend_shutdown", "failover_on_backend_error"} {
 		results, _ := a.conn.Exec(ctx, "PGPOOL SHOW "+setting).ReadAll()
 		if value(results) != "off" {
-			a.warn("Pgpool-II takes a session that a revocation ends for a dead server, and detaches the healthy primary: " +
+			a.warn("Pgpool-II takes a session that a revocation ends at a replica for a dead server, and detaches that: " +
 				"turn off both failover_on_backend_shutdown and failover_on_backend_error, and let its health check decide")
 			break
 		}

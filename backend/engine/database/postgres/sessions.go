@@ -79,19 +79,13 @@ func mustAwaitAny(current, first map[string]bool, begun time.Time, timeout time.
 	return false
 }
 
-// terminate returns the query that ends the sessions which a login has now, and selects their number. oid may be an expression.
-func terminate(oid string) string {
-	return "SELECT count(pg_catalog.pg_terminate_backend(pid)) FROM pg_catalog.pg_stat_activity WHERE usesysid = " +
-		oid + " AND pid <> pg_backend_pid()"
-}
-
 // interrupt ends the sessions of a login that may not be disabled yet, also at the replicas. It does not wait until there are none, since a
 // client's pool opens new ones at once. Errors are ignored, because the login is not dropped before endAllSessions has succeeded.
 func (s *server) interrupt(ctx context.Context, name string) {
 	_ = s.session(ctx, func(conn *pgconn.PgConn) error {
 		reversal, err := reversalToSignal(ctx, conn, name)
 		if err == nil {
-			_, err = reversal.query(ctx, conn, terminate("("+oidOf(name)+")"))
+			_, err = terminate(ctx, conn, reversal, oidOf(name))
 		}
 		return err
 	})
@@ -99,7 +93,7 @@ func (s *server) interrupt(ctx context.Context, name string) {
 	// Each replica is visited only once, since the function always reports true.
 	_ = s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (bool, error) {
 		return true, (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {
-			_, err := query(ctx, conn, terminate("("+oidOf(name)+")"))
+			_, err := terminate(ctx, conn, reversal{}, oidOf(name))
 			return err
 		})
 	})
@@ -143,14 +137,14 @@ func endSessions(ctx context.Context, conn *pgconn.PgConn, oid string) error {
 	return endSessionsWith(ctx, conn, oid, reversal{})
 }
 
-// endSessionsWith ends sessions like endSessions, with a reversal in effect during each query.
+// endSessionsWith ends sessions like endSessions, with a reversal in effect whenever it signals them.
 func endSessionsWith(ctx context.Context, conn *pgconn.PgConn, oid string, r reversal) error {
 	var first map[string]bool
 	begun := time.Now()
 	pauses := backoff.New(time.Millisecond, 100*time.Millisecond)
 
 	for {
-		results, err := r.query(ctx, conn, transactionsQuery, sessionsQuery, terminate(oid))
+		results, err := query(ctx, conn, transactionsQuery, sessionsQuery, "SELECT count(*)"+sessionsOf(oid))
 		if err != nil {
 			return err
 		}
@@ -164,6 +158,12 @@ func endSessionsWith(ctx context.Context, conn *pgconn.PgConn, oid string, r rev
 		foundSessions := value(results) != "0"
 		if !foundSessions && !mustAwaitAny(current, first, begun, entryTimeout) {
 			return nil
+		}
+
+		if foundSessions {
+			if _, err := terminate(ctx, conn, r, oid); err != nil {
+				return err
+			}
 		}
 
 		if err := sleep.For(ctx, pauses.Next()); err != nil {

@@ -81,7 +81,7 @@ func (w *sweep) look(ctx context.Context) (map[string]bool, error) {
 	if err := w.join(ctx, users); err != nil {
 		return nil, err
 	}
-	results, err = query(ctx, w.conn, terminateAll(users))
+	pids, err := terminate(ctx, w.conn, reversal{}, endable(users))
 	if err != nil {
 		return nil, err
 	}
@@ -91,30 +91,38 @@ func (w *sweep) look(ctx context.Context) (map[string]bool, error) {
 	}
 
 	// A session has only got a signal, so it is waited for like a process that has passed the check.
-	for _, row := range append(results[0].Rows, reversed...) {
-		awaited[string(row[0])] = true
+	for _, pid := range append(pids, reversed...) {
+		awaited[pid] = true
 	}
 	return awaited, nil
 }
 
-// terminateAll returns the query that ends those sessions of some logins that the account may end, and selects their process IDs.
-func terminateAll(users []string) string {
-	return "SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND " +
-		"usesysid IN (SELECT oid" + rolesNamed(users) + " AND " + mayEnd + ")"
+// endable selects the OIDs of those of some logins whose sessions the account may end.
+func endable(users []string) string {
+	return "SELECT oid" + rolesNamed(users) + " AND " + mayEnd
 }
 
-// terminateReversed runs terminateAll for the logins that need a reversal, and returns its rows. The reversals are rolled back: one may be
-// committed only for a login without objects, and that cannot be known while the login has sessions.
-func (w *sweep) terminateReversed(ctx context.Context, users []string) (rows [][][]byte, err error) {
+// terminateReversed ends the sessions of the logins that need a reversal, and returns their process IDs. The reversals are rolled back: one
+// may be committed only for a login without objects, and that cannot be known while the login has sessions.
+func (w *sweep) terminateReversed(ctx context.Context, users []string) (pids []string, err error) {
 	users = slices.DeleteFunc(slices.Clone(users), func(user string) bool { return len(w.reversals[user].steps) == 0 })
 	if len(users) == 0 {
 		return nil, nil
 	}
 
+	t, err := newTerminator(ctx, w.conn)
+	if err != nil {
+		return nil, err
+	}
+
 	change := w.primary.newBulkChange(users, func(name string) []string { return w.reversals[name].steps })
-	change.trial = terminateAll(users)
+	change.trial = func(names []string) error {
+		more, err := t.signal(ctx, endable(names))
+		pids = append(pids, more...)
+		return err
+	}
 	err = change.finish(ctx, w.conn)
-	return change.rows, err
+	return pids, err
 }
 
 // join makes the account a member of those of the logins whose sessions it may not end yet, as Drop does. Thousands of memberships would
