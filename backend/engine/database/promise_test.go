@@ -105,7 +105,7 @@ func tryPromise(t *testing.T, srv *dbtest.Server, c promiseCase) (outcome string
 		return "stays"
 	}
 
-	checkLosses(t, srv, c, missingIn(after, before))
+	checkLosses(t, c, missingIn(after, before))
 	switch {
 	case staying > 0:
 		return "some stay"
@@ -161,12 +161,11 @@ func checkStaying(t *testing.T, l *login, c promiseCase, err error) {
 	}
 }
 
-// checkLosses allows only what a DROP OWNED in the role's statements takes: an object, or a privilege that the login has passed on.
-func checkLosses(t *testing.T, srv *dbtest.Server, c promiseCase, lost []ability) {
-	existing := srv.Column(t, "SELECT object FROM ("+ownersQuery+") o")
+// checkLosses allows only what a DROP OWNED in the role's statements takes: a privilege that the login has passed on.
+func checkLosses(t *testing.T, c promiseCase, lost []ability) {
 	wantNoDifference(t, "lost", slices.DeleteFunc(lost, func(a ability) bool {
 		isPassedOn := a.object == "app.items" && a.role == "web"
-		return c.revocation.takesAway && (isPassedOn || !slices.Contains(existing, a.object))
+		return c.revocation.takesAway && isPassedOn
 	}))
 }
 

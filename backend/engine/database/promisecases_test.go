@@ -42,7 +42,7 @@ type promiseCase struct {
 type promiseRevocation struct {
 	statements string
 	owner      string // to which they reassign
-	takesAway  bool   // they have a DROP OWNED, which ends what the login has passed on, and deletes what it still owns
+	takesAway  bool   // they have a DROP OWNED, which ends what the login has passed on
 	keeps      bool   // they keep the login
 	opaque     bool   // only running them shows what they do
 }

@@ -330,22 +330,6 @@ func TestFunctionsChangeHandsInASchemaOfManyTables(t *testing.T) {
 	s.wantWorking(t, "after the lease", everything)
 }
 
-// Only the role's own statements may delete what its login has created.
-func TestStatementsThatDropWhatIsOwnedDeleteOnlyThat(t *testing.T) {
-	s := newShop(t, dbtest.StartPostgres(t))
-	for _, grants := range []string{"IN ROLE shop_owner", "IN ROLE master"} {
-		l := s.issueFor(t, grants, fields{"revocation_statements": `DROP OWNED BY "{{name}}"; DROP ROLE "{{name}}"`})
-		if l == nil {
-			continue
-		}
-		l.run(everything.creates...)
-
-		must(t, l.destroy(t.Context()))
-		l.wantLiving(false)
-		wantValue(t, s.srv.DB(t), "SELECT string_agg(relname, ' ') FROM pg_class WHERE relnamespace = 'shop'::regnamespace", "items")
-	}
-}
-
 // The server checks a foreign key as the owner of a table, which needs the schema for that.
 func TestAForeignKeyKeepsAnOwnerThatMayUseItsSchema(t *testing.T) {
 	s := newShop(t, dbtest.StartPostgres(t))

@@ -22,9 +22,8 @@ import (
 // functions run with their owner's rights, so an owner with more rights than the login would give those to code that the login wrote, and
 // one with fewer would break the application. Meanwhile the login may be connected, and may hold locks to put off its own end.
 //
-// Leasehold's own statements never destroy a login's tables, but the role's statements can. They run first, and as they are written. If
-// they have a DROP OWNED with no REASSIGN OWNED before it, the login's objects in the connection's database are lost, even if
-// reassign_owned_to is set: that field applies only to what the statements leave, and to other databases.
+// The end of a login deletes none of its tables, unless the role's statements drop them by name. If those have a DROP OWNED, the objects
+// are handed over just before it (dropowned.go).
 //
 // # The promise
 //

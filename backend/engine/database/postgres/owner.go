@@ -22,8 +22,8 @@ import (
 //  3. The login's group, if it has exactly one. Nobody has chosen it, and all its members become owners. So it must have been able to
 //     create the objects itself.
 //
-// This order holds only where Leasehold hands the objects over itself. In the connection's database, the role's revocation statements run
-// before that (revocation.go). What they reassign or drop, as with DROP OWNED, never reaches the role in reassign_owned_to.
+// In the connection's database, the role's revocation statements run first (revocation.go). What they reassign or drop by name never
+// reaches the role in reassign_owned_to.
 //
 // Whoever it is must then pass the guards (guards.go).
 

@@ -26,8 +26,8 @@ import (
 //	they disable it, but fail a check         they are rolled back, and the drop fails: a login that they mean to keep is not dropped
 //	it can log in after their commit          it is disabled again, and the drop fails: code that they have set off has enabled it
 //
-// The statements run before Leasehold hands over any object in this database, and no check keeps them from dropping objects. So
-// "DROP OWNED BY ...; DROP ROLE ..." destroys the login's tables, even if the role has reassign_owned_to.
+// The statements run first, and may drop objects that they name. But before a DROP OWNED, Leasehold hands the login's objects over
+// (dropowned.go).
 
 // dropWithStatements drops a disabled login with the role's own statements, and then drops what they have left.
 func (s *server) dropWithStatements(ctx context.Context, l *dialect.Login, oid string) error {
@@ -126,6 +126,9 @@ type revocation struct {
 	oid        string
 	statements []string // the role's statements, rendered
 
+	// reassignment has the steps that hand the login's objects over before a DROP OWNED; nil if chooseOwner has found no safe owner.
+	reassignment []string
+
 	// These say what the latest transaction has found, whether or not it was committed.
 	gone bool // the login does not exist any more
 	kept bool // the statements disable the login, and do not drop it
@@ -158,6 +161,10 @@ func (r *revocation) transaction(ctx context.Context, conn *pgconn.PgConn, leave
 		}
 	}
 
+	// The new owner is chosen before the reversal, which changes the login's groups and rights.
+	if err := r.chooseOwner(ctx, conn, before); err != nil {
+		return err
+	}
 	if err := r.execute(ctx, conn, before); err != nil {
 		return err
 	}
@@ -173,28 +180,9 @@ func (r *revocation) execute(ctx context.Context, conn *pgconn.PgConn, before pr
 		return err
 	}
 
-	// The statements run in parts. Each in which newOwnerIn finds a new owner is checked just before it runs, since those before it may
-	// have changed what it needs.
-	done := 0
-	for i, statement := range r.statements {
-		next, found := newOwnerIn(statement, r.login.Name)
-		if !found || before.owned == nil {
-			continue
-		}
-		if _, err := r.runPart(ctx, conn, done, i); err != nil {
-			return err
-		}
-		done = i
-
-		if err := before.checkStatements(ctx, conn, next, commandsOf(r.statements[i:], r.login.Name)); err != nil {
-			// The statements will not run to their end, so only their text tells whether they mean to keep the login.
-			text := commandsOf(r.statements, r.login.Name)
-			r.kept = disablesRole.MatchString(text) && !dropsRole.MatchString(text)
-			return err
-		}
-		if err := before.owned.handOverSchemas(ctx, conn, statement, r.login.Name); err != nil {
-			return err
-		}
+	done, err := r.runGuarded(ctx, conn, before)
+	if err != nil {
+		return err
 	}
 
 	// These queries run under the search_path of the statements, where the login may have defined operators. So they name the schema of
@@ -226,6 +214,52 @@ func (r *revocation) execute(ctx context.Context, conn *pgconn.PgConn, before pr
 		return err
 	}
 	return before.reversal.undoForOwner(ctx, conn, r.oid)
+}
+
+// runGuarded runs the statements as far as they may concern the login's objects, and returns how many have run. Each of those is checked
+// just before it runs, since the statements before it may have changed what it needs.
+func (r *revocation) runGuarded(ctx context.Context, conn *pgconn.PgConn, before priorState) (done int, err error) {
+	if before.owned == nil {
+		return 0, nil
+	}
+
+	for i, statement := range r.statements {
+		next, reassigns := newOwnerIn(statement, r.login.Name)
+		mayDelete := mayDropOwned(sqldb.Statements(r.login)[i])
+		if !reassigns && !mayDelete {
+			continue
+		}
+
+		if _, err := r.runPart(ctx, conn, done, i); err != nil {
+			return 0, err
+		}
+		done = i
+
+		if reassigns {
+			if err := before.checkStatements(ctx, conn, next, commandsOf(r.statements[i:], r.login.Name)); err != nil {
+				r.kept = r.meanToKeep()
+				return 0, err
+			}
+			if err := before.owned.handOverSchemas(ctx, conn, statement, r.login.Name); err != nil {
+				return 0, err
+			}
+		}
+
+		if mayDelete {
+			if err := r.runSparingObjects(ctx, conn, before, i); err != nil {
+				return 0, err
+			}
+			done = i + 1
+		}
+	}
+	return done, nil
+}
+
+// meanToKeep reports whether the text of the statements disables the login and does not drop it. It is for those that do not run to
+// their end.
+func (r *revocation) meanToKeep() bool {
+	text := commandsOf(r.statements, r.login.Name)
+	return disablesRole.MatchString(text) && !dropsRole.MatchString(text)
 }
 
 // runPart runs the statements from one index up to another, and then lastSteps.
