@@ -5,6 +5,7 @@ package credentials
 import (
 	"context"
 	"flag"
+	"fmt"
 	"net/http"
 	"slices"
 	"sync"
@@ -54,6 +55,7 @@ func newLockOutRun(b *testing.B, kind lockOutKind) *lockOutRun {
 		r.names = append(r.names, c.username)
 		if i%100 == 0 {
 			r.attached = append(r.attached, c.username)
+			srv.Exec(b, fmt.Sprintf(kind.setPassword, c.username, lockOutPassword))
 		}
 	}
 	return r

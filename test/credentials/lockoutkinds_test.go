@@ -12,13 +12,14 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
-// lockOutPassword is that of the manual's account. The logins have it too: deriving a verifier for each would be most of the set-up.
+// lockOutPassword is that of the manual's account. The logins that open a session get it too.
 const lockOutPassword = "change-me-by-rotate-root"
 
 // lockOutKind is a database for BenchmarkLockOut.
 type lockOutKind struct {
 	name, plugin string
 	start        func(b *testing.B) (srv *dbtest.Server, creation string)
+	setPassword  string // the statement that gives a login a password, with verbs for both
 	// These select a row for each login of the role app, for each that can log in, and for each of their sessions.
 	existing, open, sessions string
 	bare                     func(names, attached []string) (lock, unlock []string)
@@ -30,12 +31,14 @@ var lockOutPostgres = lockOutKind{
 	start: func(b *testing.B) (*dbtest.Server, string) {
 		srv := dbtest.StartPostgresWith(b, production...)
 		createManualsAccount(b, srv, "postgresql.md")
-		verifier := srv.Column(b, "SELECT rolpassword FROM pg_authid WHERE rolname = 'leasehold'")[0]
-		return srv, `CREATE ROLE "{{name}}" LOGIN PASSWORD '` + verifier + `' VALID UNTIL '{{expiration}}' IN ROLE app_reader`
+
+		// Deriving a verifier for each login would be most of the set-up.
+		return srv, `CREATE ROLE "{{name}}" LOGIN VALID UNTIL '{{expiration}}' IN ROLE app_reader`
 	},
-	existing: "SELECT 1 FROM pg_authid WHERE rolname LIKE '%-app-lh-%'",
-	open:     "SELECT 1 FROM pg_authid WHERE rolcanlogin AND rolname LIKE '%-app-lh-%'",
-	sessions: "SELECT 1 FROM pg_stat_activity WHERE usename LIKE '%-app-lh-%'",
+	setPassword: `ALTER ROLE "%s" PASSWORD '%s'`,
+	existing:    "SELECT 1 FROM pg_authid WHERE rolname LIKE '%-app-lh-%'",
+	open:        "SELECT 1 FROM pg_authid WHERE rolcanlogin AND rolname LIKE '%-app-lh-%'",
+	sessions:    "SELECT 1 FROM pg_stat_activity WHERE usename LIKE '%-app-lh-%'",
 	bare: func(names, attached []string) (lock, unlock []string) {
 		lock = []string{
 			forEach(`ALTER ROLE "%s" NOLOGIN`, names, "; "), // one transaction
@@ -53,11 +56,12 @@ var lockOutMariaDB = lockOutKind{
 	start: func(b *testing.B) (*dbtest.Server, string) {
 		srv := dbtest.StartMariaDBWith(b, "--performance-schema=ON", "--aria-log-file-size=1G")
 		createManualsAccount(b, srv, "mysql.md")
-		return srv, "CREATE USER '{{name}}'@'%' IDENTIFIED BY '" + lockOutPassword + "'; GRANT SELECT ON test.* TO '{{name}}'@'%'"
+		return srv, "CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; GRANT SELECT ON test.* TO '{{name}}'@'%'"
 	},
-	existing: "SELECT 1 FROM mysql.global_priv WHERE User LIKE '%-app-lh-%'",
-	open:     `SELECT 1 FROM mysql.global_priv WHERE User LIKE '%-app-lh-%' AND Priv NOT LIKE '%"account_locked":true%'`,
-	sessions: "SELECT 1 FROM information_schema.PROCESSLIST WHERE USER LIKE '%-app-lh-%'",
+	setPassword: "ALTER USER '%s' IDENTIFIED BY '%s'",
+	existing:    "SELECT 1 FROM mysql.global_priv WHERE User LIKE '%-app-lh-%'",
+	open:        `SELECT 1 FROM mysql.global_priv WHERE User LIKE '%-app-lh-%' AND Priv NOT LIKE '%"account_locked":true%'`,
+	sessions:    "SELECT 1 FROM information_schema.PROCESSLIST WHERE USER LIKE '%-app-lh-%'",
 	bare: func(names, attached []string) (lock, unlock []string) {
 		alter := "ALTER USER " + forEach("'%s'", names, ", ")
 		lock = []string{alter + " ACCOUNT LOCK"}

@@ -123,39 +123,6 @@ func TestTheCheckWarnsIfTheLimitsOfUsersAddUpToAllSlots(t *testing.T) {
 	wantPart(t, m.serverAdvice(), want)
 }
 
-func TestTheCheckWarnsOfPgpoolUntilARevocationIsHarmless(t *testing.T) {
-	m := newDocumentedMount(t)
-	m.role("app", fields{"creation_statements": createLogin})
-	wantNoPart(t, m.serverAdvice(), "Pgpool-II")
-
-	// Pgpool-II may run queries of its own ahead of a BEGIN, which then cannot choose another mode than the account's default.
-	m.srv.Exec(t, "ALTER ROLE leasehold SET default_transaction_isolation = 'read committed'",
-		"ALTER ROLE leasehold SET default_transaction_read_only = off")
-
-	const onShutdown, onError = "failover_on_backend_shutdown = off", "failover_on_backend_error = off"
-	through := func(settings ...string) *dbtest.Server {
-		pgpool := dbtest.StartPgpool(t, m.srv, settings...)
-		m.write("config/main", fields{"connection_url": m.srv.URL(pgpool.Addr), "password": "change-me-by-rotate-root"})
-		return pgpool
-	}
-	for _, settings := range [][]string{{"failover_on_backend_shutdown = on", onError}, {onShutdown}} {
-		through(settings...)
-		wantPart(t, m.serverAdvice(), "Pgpool-II")
-	}
-
-	pgpool := through(onShutdown, onError)
-	wantNoPart(t, m.serverAdvice(), "Pgpool-II")
-
-	// Pgpool-II notices the end of a session when its client uses it.
-	l := m.issue("app")
-	session := l.sessionAt(t, pgpool)
-	must(t, l.destroy(t.Context()))
-	wantEnded(t, session, true)
-
-	m.issue("app").sessionAt(t, pgpool)
-	wantNoPart(t, pgpool.Log(), "starting degeneration")
-}
-
 func TestTheCheckWarnsOfAReplicaThatTheConnectionDoesNotName(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
 		t.Parallel() // it has its own servers
@@ -320,17 +287,4 @@ func TestTheCheckNamesTheRolesThatItHasNoRoomFor(t *testing.T) {
 	advice := m.checkAs(true)
 	wantPart(t, advice, "team09 and 23 more: creation_statements let a user own objects")
 	wantPart(t, advice, "roles team33, team34: not checked")
-}
-
-func TestAStaticRoleThatWritesToATableIsWarnedOfTriggers(t *testing.T) {
-	m := newDocumentedMount(t)
-	m.srv.Exec(t, "CREATE ROLE reports LOGIN ADMIN leasehold", "CREATE TABLE rotations (name text)", "GRANT ALL ON rotations TO leasehold")
-
-	resp, err := m.do(backend.Write, "static-roles/reports", fields{"db_name": "main", "username": "reports", "rotation_period": "1h",
-		"rotation_statements": `ALTER ROLE "{{name}}" PASSWORD '{{password}}'; INSERT INTO rotations VALUES ('{{name}}')`})
-	must(t, err)
-	if resp == nil {
-		t.Fatal("got no warning")
-	}
-	wantPart(t, strings.Join(resp.Advice, "\n"), "rotation_statements write to a table")
 }

@@ -1,12 +1,21 @@
 package database
 
-import "github.com/leasehold/leasehold/backend"
+import (
+	"slices"
 
-// This file finds the stored objects that would now be refused, for `operator diagnose`.
+	"github.com/leasehold/leasehold/backend"
+)
 
-// findDefects reports the connections that refuseIdleRestrictions refuses. It is Spec.FindDefects.
-func (b *Backend) findDefects(store backend.Store) (found []backend.Defect) {
-	// What cannot be read fails wherever it is used, and is not reported here.
+// This file finds the stored objects that would now be refused, for `operator diagnose`. What cannot be read fails wherever it is used, and
+// is not reported here.
+
+// findDefects is Spec.FindDefects.
+func (b *Backend) findDefects(store backend.Store) []backend.Defect {
+	return slices.Concat(b.connectionDefects(store), b.roleDefects(store), b.staticRoleDefects(store))
+}
+
+// connectionDefects reports the connections that refuseIdleRestrictions refuses.
+func (b *Backend) connectionDefects(store backend.Store) (found []backend.Defect) {
 	names, _ := connections.Names(store)
 	for _, name := range names {
 		c, _, err := b.dialects.loadConnection(store, name)
@@ -18,6 +27,52 @@ func (b *Backend) findDefects(store backend.Store) (found []backend.Defect) {
 			found = append(found, backend.Defect{
 				Path: "config/" + name, What: "has a restriction that is not enforced", Remedy: err.Error(),
 			})
+		}
+	}
+	return found
+}
+
+// unsafeStatements is the Defect.What of a role or a static role that checkStatements refuses.
+const unsafeStatements = "has statements that are unsafe"
+
+// roleDefects reports the roles whose statements a write would refuse.
+func (b *Backend) roleDefects(store backend.Store) (found []backend.Defect) {
+	names, _ := roles.Names(store)
+	for _, name := range names {
+		r, _ := roles.Get(store, name)
+		if r == nil {
+			continue
+		}
+
+		// The connection may not exist, and then c is nil.
+		c, _, _ := b.dialects.usable(store, r.Connection)
+		account := ""
+		if c != nil {
+			account = c.user()
+		}
+
+		if err := r.checkStatements(account, b.dialects.candidates(c)); err != nil {
+			found = append(found, backend.Defect{Path: roles.Prefix + name, What: unsafeStatements, Remedy: err.Error()})
+		}
+	}
+	return found
+}
+
+// staticRoleDefects reports the static roles whose statements a write would refuse.
+func (b *Backend) staticRoleDefects(store backend.Store) (found []backend.Defect) {
+	names, _ := staticRoles.Names(store)
+	for _, name := range names {
+		r, _ := staticRoles.Get(store, name)
+		if r == nil {
+			continue
+		}
+		c, _, err := b.dialects.usable(store, r.Connection)
+		if err != nil {
+			continue
+		}
+
+		if err := r.checkStatements(c); err != nil {
+			found = append(found, backend.Defect{Path: staticRoles.Prefix + name, What: unsafeStatements, Remedy: err.Error()})
 		}
 	}
 	return found

@@ -76,7 +76,7 @@ func TestCustomRevocation(t *testing.T) {
 		// For a deleted role, its statements at the time of the issue are used; otherwise its current ones.
 		m.srv.Exec(t, "DROP TABLE IF EXISTS revoked", "CREATE TABLE revoked (name varchar(80))")
 		m.role("app", map[string]any{"revocation_statements": []any{drop[kind], map[string]string{
-			"postgres": "INSERT INTO revoked VALUES ('{{name}}')", "mariadb": "INSERT INTO test.revoked VALUES ('{{name}}')"}[kind]}})
+			"postgres": m.noteIn("revoked"), "mariadb": "INSERT INTO test.revoked VALUES ('{{name}}')"}[kind]}})
 		leaseData := m.issue("app")
 		if _, err := m.do(backend.Delete, "roles/app", nil); err != nil {
 			t.Fatal(err)
@@ -129,7 +129,7 @@ func TestRollback(t *testing.T) {
 		m.role("app", map[string]any{
 			"creation_statements": first + "; GRANT nothing TO nobody_there",
 			"rollback_statements": map[string]string{
-				"postgres": "INSERT INTO rolled_back VALUES ('{{name}}')",
+				"postgres": m.noteIn("rolled_back"),
 				"mariadb":  "INSERT INTO test.rolled_back VALUES ('{{name}}'); DROP USER '{{name}}'@'%'",
 			}[kind],
 		})

@@ -258,8 +258,8 @@ func TestAFixUsesTheConnectionOfALoginsRole(t *testing.T) {
 	t.Parallel() // it has its own servers
 	f := newFailingOver(t, "postgres")
 	f.write("config/first", f.connection(fields{"username": "leasehold", "password": "change-me-by-rotate-root"}))
-	f.srv.Exec(t, "CREATE TABLE revoked (name text)", "GRANT INSERT ON revoked TO leasehold")
-	f.write("roles/reader", fields{"revocation_statements": "INSERT INTO revoked VALUES ('{{name}}')"})
+	f.srv.Exec(t, "CREATE TABLE revoked ()", "GRANT SELECT ON revoked TO leasehold WITH GRANT OPTION")
+	f.write("roles/reader", fields{"revocation_statements": "GRANT SELECT ON revoked TO PUBLIC"})
 	l := f.lease("reader")
 	f.stopReplication()
 	f.revokeLease(l)
@@ -267,9 +267,7 @@ func TestAFixUsesTheConnectionOfALoginsRole(t *testing.T) {
 	f.moveTo(f.replica)
 
 	f.reconcile(true, "ended_login fixed")
-	if got := f.srv.Column(t, "TABLE revoked"); !slices.Equal(got, []string{l.username}) {
-		t.Errorf("the role's statements have run for %q, want the login", got)
-	}
+	wantValue(t, f.srv.DB(t), "SELECT has_table_privilege('public', 'revoked', 'SELECT')", "true")
 }
 
 func TestAFailoverByANewURLReportsAnOverlapThatHasJustEnded(t *testing.T) {

@@ -246,10 +246,11 @@ func TestOnlyOperatorsStatementsGetTheSettingsOfAPostgresSession(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.connect(m.srv.Addr, fields{"connection_url": m.srv.URL(m.srv.Addr) + "&search_path=shared&lock_timeout=7s&synchronous_commit=off"})
 	m.srv.Exec(t, "CREATE SCHEMA shared AUTHORIZATION "+usualAccount+" CREATE TABLE noted (what text)",
+		"CREATE FUNCTION shared.note(text) RETURNS void LANGUAGE plpgsql AS 'BEGIN INSERT INTO noted VALUES ($1); END'",
 		"CREATE FUNCTION shared.strpos(name, text) RETURNS int LANGUAGE sql AS 'SELECT 1 / 0'")
 	defer m.srv.Exec(t, "DROP SCHEMA shared CASCADE")
 	m.role("app", fields{
-		"renew_statements": "INSERT INTO noted SELECT current_setting('lock_timeout') || ' ' || current_setting('synchronous_commit')"})
+		"renew_statements": "SELECT note(current_setting('lock_timeout') || ' ' || current_setting('synchronous_commit'))"})
 	l := m.issue("app")
 	must(t, l.renew(t.Context()))
 	if got := m.srv.Column(t, "TABLE shared.noted"); !slices.Equal(got, []string{"7s local"}) {

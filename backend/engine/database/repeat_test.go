@@ -94,7 +94,7 @@ func TestRollbackLeavesALoginOfBefore(t *testing.T) {
 				"mariadb": `CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; ` +
 					`GRANT SELECT ON test.refused TO '{{name}}'@'%'`}[kind],
 			"rollback_statements": map[string]string{
-				"postgres": "INSERT INTO rolled_back VALUES ('{{name}}')",
+				"postgres": m.noteIn("rolled_back"),
 				"mariadb":  "INSERT INTO test.rolled_back VALUES ('{{name}}'); DROP USER '{{name}}'@'%'"}[kind],
 		})
 

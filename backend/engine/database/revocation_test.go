@@ -188,8 +188,9 @@ func TestALoginThatATriggerEnablesAtTheCommitIsDisabledAndReported(t *testing.T)
 			defer m.srv.Exec(t, "DROP SCHEMA journal CASCADE")
 			m.role("app", map[string]any{
 				"creation_statements":   `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'`,
-				"revocation_statements": "INSERT INTO journal.ended VALUES ('{{name}}'); " + c.statement,
+				"revocation_statements": "SELECT ('{{name}}'); " + c.statement,
 			})
+			m.replaceStored("roles/app", "SELECT (", "INSERT INTO journal.ended VALUES (")
 
 			l := m.issue("app")
 			l.run(`CREATE FUNCTION journal.enable() RETURNS trigger LANGUAGE plpgsql AS

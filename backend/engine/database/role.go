@@ -107,6 +107,9 @@ func (b *Backend) writeRole(ctx context.Context, req *backend.Request, name stri
 		if err := r.checkOwner(account, candidates); err != nil {
 			return err
 		}
+		if err := r.checkStatements(account, candidates); err != nil {
+			return err
+		}
 		ofPolicy, err := r.admitPolicy(ctx, req, c)
 		if err != nil {
 			return err

@@ -1,7 +1,6 @@
 package database_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -20,9 +19,8 @@ func reassignsTo(owner string) string {
 	return `REASSIGN OWNED BY "{{name}}" TO ` + owner + "; " + dropsOwned
 }
 
-// roleAdvice writes a role, and returns the advice of that write. The role's connection has the account keeper, and is never opened. With
-// the kind "", it does not exist.
-func roleAdvice(t *testing.T, kind string, role map[string]any) []string {
+// unopenedMount returns a mount whose connection main has the account keeper, and is never opened. With the kind "", it does not exist.
+func unopenedMount(t *testing.T, kind string) *mount {
 	t.Helper()
 	m := mountBefore(t, kind, nil)
 	urls := map[string]string{
@@ -33,7 +31,13 @@ func roleAdvice(t *testing.T, kind string, role map[string]any) []string {
 		m.write("config/main", map[string]any{"plugin_name": plugins[kind], "connection_url": urls[kind], "username": "keeper",
 			"password": "of-the-keeper", "allowed_roles": "*", "verify_connection": false})
 	}
+	return m
+}
 
+// roleAdvice writes a role to an unopenedMount, and returns the advice of that write.
+func roleAdvice(t *testing.T, kind string, role map[string]any) []string {
+	t.Helper()
+	m := unopenedMount(t, kind)
 	role["db_name"] = "main"
 	resp, err := m.do(backend.Write, "roles/app", role)
 	must(t, err)
@@ -74,6 +78,7 @@ func TestARoleIsWarnedOfWhatBecomesOfItsObjects(t *testing.T) {
 		cause                           string
 	}{
 		{name: "a member of a group", grants: "IN ROLE app_rw"},
+		{name: "with DROP OWNED", grants: "IN ROLE app_rw", revocation: dropsOwned},
 		{name: "back to the group", grants: "IN ROLE app_rw", revocation: reassignsTo("App_RW")},
 		{name: "back to one of its groups", grants: `; GRANT "a b", app_rw TO "{{name}}"`, revocation: reassignsTo(`"a b"`)},
 		{name: "its group as the owner", grants: "IN ROLE app_rw", owner: "app_rw", revocation: `DROP ROLE "{{name}}"`},
@@ -113,72 +118,16 @@ func TestARoleIsWarnedOfWhatBecomesOfItsObjects(t *testing.T) {
 	}
 }
 
-// Logins that exist already end with the role's present revocation statements, so no change of its creation statements is a remedy.
-func TestARoleIsWarnedOfADropOwnedThatDeletesTables(t *testing.T) {
-	for name, c := range map[string]struct{ grants, owner, revocation string }{
-		"in a group":      {grants: "IN ROLE app_rw", revocation: dropsOwned},
-		"with an owner":   {grants: "IN ROLE app_rw", owner: "app_rw", revocation: dropsOwned},
-		"with SET ROLE":   {grants: directGrants + "; " + actsAsGroup, revocation: dropsOwned},
-		"in a block":      {revocation: "DO $$ BEGIN " + dropsOwned + "; END $$"},
-		"too early":       {grants: "IN ROLE app_rw", revocation: dropsOwned + "; " + reassignsTo("app_rw")},
-		"after a comment": {revocation: "-- " + reassignsTo("app_rw") + "\n" + dropsOwned},
-	} {
-		t.Run(name, func(t *testing.T) {
-			role := map[string]any{"creation_statements": plainLogin + c.grants, "reassign_owned_to": c.owner,
-				"revocation_statements": c.revocation}
-			wantOneWarning(t, roleAdvice(t, "postgres", role), "deletes what a user creates", `set that field to ""`)
-
-			role["revocation_statements"] = ""
-			wantOneWarning(t, roleAdvice(t, "postgres", role))
-		})
-	}
-}
-
-func TestARoleThatWritesToATableIsWarnedOfTriggers(t *testing.T) {
-	for statement, warned := range map[string]bool{
-		"INSERT INTO issued VALUES ('{{name}}')":                         true,
-		"update only audit.issued as i set ended = now()":                true,
-		"DELETE FROM issued WHERE name = '{{name}}'":                     true,
-		"MERGE INTO issued USING other ON true WHEN MATCHED THEN DELETE": true,
-		"TRUNCATE issued": true,
-		"DO $$ BEGIN INSERT INTO issued VALUES ('{{name}}'); END $$":        true,
-		`GRANT INSERT, UPDATE, DELETE, TRUNCATE ON issued TO "{{name}}"`:    false,
-		`REVOKE TRUNCATE, DELETE ON issued FROM "{{name}}"`:                 false,
-		`GRANT UPDATE ON t TO {{name}}; ALTER ROLE {{name}} SET jit = off`:  false,
-		`ALTER ROLE "{{name}}" SET jit = off -- no INSERT INTO issued here`: false,
-	} {
-		for _, field := range []string{"creation_statements", "renew_statements", "revocation_statements", "rollback_statements"} {
-			t.Run(fmt.Sprint(field, " ", statement), func(t *testing.T) {
-				role := map[string]any{"creation_statements": plainLogin, field: statement}
-				if field == "creation_statements" {
-					role[field] = plainLogin + "; " + statement
-				}
-
-				if warned {
-					wantOneWarning(t, roleAdvice(t, "postgres", role), field+" write to a table", "triggers")
-				} else {
-					wantOneWarning(t, roleAdvice(t, "postgres", role))
-				}
-			})
-		}
-	}
-}
-
 func TestARoleWhoseCredentialsCannotWorkIsWarnedOf(t *testing.T) {
 	for _, c := range []struct {
 		kind, creation string
 		want           []string
 	}{
-		{"postgres", `CREATE ROLE "{{name}}" PASSWORD '{{password}}'`, []string{"add LOGIN"}},
-		{"postgres", `CREATE ROLE "{{name}}" NOLOGIN PASSWORD '{{password}}'`, []string{"add LOGIN"}},
 		{"postgres", `CREATE USER "{{name}}" PASSWORD '{{password}}'`, nil},
 		{"postgres", `CREATE ROLE "{{name}}"; ALTER ROLE "{{name}}" LOGIN PASSWORD '{{password}}'`, nil},
 		{"postgres", `SELECT admin.create_user('{{name}}', '{{password}}')`, nil},
 		{"postgres", `CREATE ROLE "{{name}}" LOGIN`, []string{"no {{password}}"}},
 		{"mariadb", `CREATE USER '{{name}}'@'%'`, []string{"no {{password}}"}},
-
-		// The triggers of MySQL run as their definer.
-		{"mariadb", `CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; INSERT INTO issued VALUES ('{{name}}')`, nil},
 
 		// Without a connection, the statements may be those of any dialect.
 		{"", `CREATE USER "{{name}}"`, []string{"no {{password}}"}},

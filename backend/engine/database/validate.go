@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// This file runs the checks of the optional interfaces dialect.Validator and dialect.Reassigner. If a dialect lacks the interface, they
-// pass, except that reassign_owned_to is refused.
+// This file runs the checks of the optional interfaces dialect.Validator, dialect.StatementChecker and dialect.Reassigner. If a dialect
+// lacks the interface, they pass, except that reassign_owned_to is refused.
 
 // asInvalid turns a dialect's error into one with the code lease.Invalid. It returns nil for nil.
 func asInvalid(err error) error {
@@ -45,6 +45,34 @@ func (r *role) validate(in *field.Reader, candidates []dialect.Dialect) (advice 
 		}
 	}
 	return advice, nil
+}
+
+// checkStatements returns an error if a dialect that the role's connection may have finds its statements unsafe. account is as for
+// checkOwner.
+func (r *role) checkStatements(account string, candidates []dialect.Dialect) error {
+	for _, d := range candidates {
+		if err := checkStatements(d, dialect.Role{Account: account, Owner: r.Owner, Scripts: r.scripts(d)}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkStatements returns an error if the connection's dialect finds the statements of a static role unsafe.
+func (r *staticRole) checkStatements(c *connection) error {
+	// It is for checkFor to refuse statements that cannot be read.
+	script, _ := c.dialect().Parse(dialect.ForStatic, r.Statements)
+	scripts := map[dialect.Purpose]dialect.Script{dialect.ForStatic: script}
+	return checkStatements(c.dialect(), dialect.Role{Account: c.user(), Scripts: scripts})
+}
+
+func checkStatements(d dialect.Dialect, role dialect.Role) error {
+	if checker, ok := d.(dialect.StatementChecker); ok {
+		if err := checker.CheckStatements(role); err != nil {
+			return lease.Unsafef("%s", err)
+		}
+	}
+	return nil
 }
 
 // checkOwner checks the new owner that the role names for the objects of its logins. account is "" if the connection does not exist yet.

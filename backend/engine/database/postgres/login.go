@@ -20,6 +20,18 @@ func validUntil(name, end string) string {
 	return "ALTER ROLE " + syntax.QuoteName(name) + " VALID UNTIL " + syntax.QuoteText(end)
 }
 
+// requireLogin returns a query that fails with divisionByZero unless a role can log in. So it stops the COMMIT that follows in its batch,
+// without a further round trip. It runs under the operator's search path.
+func requireLogin(name string) string {
+	return "SELECT 1 OPERATOR(pg_catalog./) pg_catalog.count(*) AS has_login FROM pg_catalog.pg_roles " +
+		"WHERE rolcanlogin AND rolname OPERATOR(pg_catalog.=) " + syntax.QuoteText(name)
+}
+
+const divisionByZero = "SQLSTATE 22012"
+
+// errNoLogin is the error for creation statements whose user could never connect.
+var errNoLogin = &dialect.OperatorError{Err: errors.New("creation_statements create a role that cannot log in: add LOGIN to CREATE ROLE")}
+
 // laterEnd selects the later of a login's expiry and end, or end if the login does not expire. There is no row if it does not exist.
 func laterEnd(name, end string) string {
 	return "SELECT to_char(greatest(nullif(rolvaliduntil, 'infinity'), timestamptz " + syntax.QuoteText(end) +
@@ -44,21 +56,24 @@ func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []strin
 	var heard privilegeWarnings
 	err = s.transact(ctx, l.Name, oidOf(l.Name), func(conn *pgconn.PgConn, found string) error {
 		todo := steps
+		checks := []string{validUntil(l.Name, l.Expiration()), requireLogin(l.Name)}
 		refused = false
 		defer heard.listen(conn)()
 
+		// A login that exists already may have been blocked by hand, and stays so.
 		if found != "" {
+			checks = checks[:1]
 			todo = []string{"ALTER ROLE " + syntax.QuoteName(l.Name) + " PASSWORD " + syntax.QuoteText(l.Secret)}
 		}
 
 		// The server responds to the COMMIT of a failed transaction with ROLLBACK, and not with an error.
-		results, err := run(ctx, conn, append(slices.Clone(todo), validUntil(l.Name, l.Expiration()), "COMMIT")...)
+		results, err := run(ctx, conn, slices.Concat(todo, checks, []string{"COMMIT"})...)
 		if err == nil && results[len(results)-1].CommandTag.String() != "COMMIT" {
 			err = errors.New("the transaction was not committed")
 		}
 
 		if errors.As(err, new(*pgconn.PgError)) {
-			err = stepError(err, results, len(todo))
+			err = creationError(err, results, len(todo))
 
 			// The rollback statements must not run for a login that existed before.
 			refused = found == ""
@@ -71,6 +86,15 @@ func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []strin
 		return nil, s.undo(ctx, l, err)
 	}
 	return heard.warnings(), err
+}
+
+// creationError is like stepError, for the batch of Create.
+func creationError(err error, results []*pgconn.Result, statements int) error {
+	// The role's statements are followed by validUntil, and then by requireLogin.
+	if succeeded(results) == statements+1 && classify(err).Code == divisionByZero {
+		return errNoLogin
+	}
+	return stepError(err, results, statements)
 }
 
 // stepError adds to the error of a batch the number of the statement that failed, or that it came after the role's statements. statements

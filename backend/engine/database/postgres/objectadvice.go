@@ -42,6 +42,14 @@ const mayStay = ", so what a user creates can keep it from being dropped. Give a
 	`that users need, and add: GRANT app_owner TO "{{name}}"; ALTER ROLE "{{name}}" SET ROLE app_owner. ` +
 	"Users that exist already keep what they own"
 
+// RoleAdvice implements dialect.RoleAdviser.
+func (Dialect) RoleAdvice(role dialect.Role) (advice []string) {
+	if text := adviceOnObjects(role); text != "" {
+		advice = append(advice, text)
+	}
+	return append(advice, sqldb.PasswordAdvice(role)...)
+}
+
 // adviceOnObjects returns the warning that a role's statements call for, or "".
 func adviceOnObjects(role dialect.Role) string {
 	creation := sqldb.Code(role, dialect.ForCreation)

@@ -1,0 +1,71 @@
+//go:build integration
+
+package database_test
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/backend/engine/database/statement"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// noteIn creates a function that writes to a table, as PostgreSQL's roles need it, and returns the statement that calls it for a login. It
+// does nothing at another kind of server.
+func (m *mount) noteIn(table string) string {
+	if m.kind == "postgres" {
+		m.srv.Exec(m.t, "CREATE OR REPLACE FUNCTION note_in_"+table+"(text) RETURNS void LANGUAGE plpgsql AS "+
+			"$$ BEGIN INSERT INTO "+table+" VALUES ($1); END $$")
+	}
+	return "SELECT note_in_" + table + "('{{name}}')"
+}
+
+func TestAUserThatCannotLogInIsNotIssued(t *testing.T) {
+	m := newMount(t, "postgres")
+	m.connect(m.srv.Addr, nil)
+
+	for _, statements := range []string{
+		`CREATE ROLE "{{name}}" PASSWORD '{{password}}'`,
+		createLogin + `; ALTER ROLE "{{name}}" NOLOGIN`,
+	} {
+		m.role("app", fields{"creation_statements": statements})
+		l, err := m.prepare("app")
+		must(t, err)
+
+		wantError(t, l.create(t.Context()), lease.Upstream, "add LOGIN to CREATE ROLE")
+		l.wantLiving(false)
+		must(t, l.destroy(t.Context()))
+	}
+
+	// These users would authenticate in another way.
+	for _, statements := range []string{`CREATE USER "{{name}}"`, `CREATE ROLE "{{name}}" LOGIN PASSWORD NULL`} {
+		m.role("app", fields{"creation_statements": statements})
+		must(t, m.issue("app").destroy(t.Context()))
+	}
+}
+
+func TestTheManualsFunctionLogsUsers(t *testing.T) {
+	m := newDocumentedMount(t)
+	m.srv.Exec(t, documentedIn(t, "docs/engines/postgresql.md", "## Statements that are refused", statement.PostgreSQL)...)
+	m.role("app", fields{"creation_statements": createLogin + "; SELECT user_log.add('{{name}}')"})
+
+	l := m.issue("app")
+
+	wantValue(t, m.srv.DB(t), "SELECT name FROM user_log.users", l.name)
+	if _, err := l.session().ExecContext(t.Context(), "TABLE user_log.users"); err == nil {
+		t.Error("the user can reach the table")
+	}
+}
+
+func TestAStoredStaticRoleThatWritesToATableRotatesAndIsADefect(t *testing.T) {
+	m := newDocumentedMount(t)
+	m.srv.Exec(t, "CREATE ROLE reports LOGIN ADMIN leasehold", "CREATE TABLE rotations (name text)", "GRANT ALL ON rotations TO leasehold")
+	m.write("static-roles/reports", fields{"db_name": "main", "username": "reports", "rotation_period": "1h",
+		"rotation_statements": `ALTER ROLE "{{name}}" PASSWORD '{{password}}'; SELECT ('{{name}}')`})
+	m.wantDefects("")
+
+	m.replaceStored("static-roles/reports", "SELECT", "INSERT INTO rotations VALUES")
+	m.write("rotate-role/reports", nil)
+
+	wantValue(t, m.srv.DB(t), "TABLE rotations", "reports")
+	m.wantDefects("static-roles/reports")
+}
