@@ -21,7 +21,7 @@ type form struct {
 	group string
 }
 
-// The first five forms always end cleanly. With the direct grants of the others, that depends on what a program creates.
+// The first six forms always end cleanly. With the direct grants of the others, that depends on what a program creates.
 var forms = []form{
 	{
 		name: "the manual's, with SET ROLE",
@@ -51,6 +51,13 @@ var forms = []form{
 		setUp:    groupOwnsDatabase,
 		creation: createUser + `; GRANT app_owner TO "{{name}}"`,
 		fields:   backTo("app_owner"),
+		group:    "app_owner",
+	},
+	{
+		name:     "GRANT app_owner, DROP OWNED alone",
+		setUp:    groupOwnsDatabase,
+		creation: createUser + `; GRANT app_owner TO "{{name}}"`,
+		fields:   []string{`revocation_statements=DROP OWNED BY "{{name}}"; DROP ROLE IF EXISTS "{{name}}"`},
 		group:    "app_owner",
 	},
 	{
