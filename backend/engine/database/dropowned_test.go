@@ -91,7 +91,7 @@ func TestDropOwnedIsNotSavedByAReassignThatDoesNotRun(t *testing.T) {
 func TestStatementsDeleteWhatTheyName(t *testing.T) {
 	s := newShopWithOffboarding(t)
 	s.srv.Exec(t, "GRANT CREATE ON DATABASE postgres TO master")
-	const sandbox = `; GRANT "{{name}}" TO master; CREATE SCHEMA AUTHORIZATION "{{name}}"`
+	const sandbox = `; GRANT "{{name}}" TO CURRENT_USER; CREATE SCHEMA AUTHORIZATION "{{name}}"`
 
 	for _, statements := range []string{
 		`DROP SCHEMA "{{name}}" CASCADE; ` + dropsOwned,

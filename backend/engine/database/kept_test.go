@@ -44,6 +44,9 @@ func TestAFixDeletesNoDataThatAFailoverHasBroughtBack(t *testing.T) {
 			f.write("roles/reader", fields{"revocation_statements": "DROP VIEW IF EXISTS test.stock; DROP USER '{{name}}'@'%'"})
 		}
 		f.stopReplication()
+		if kind == "postgres" {
+			f.srv.Exec(t, "DROP TABLE stock") // only at the old primary, where it would keep its owner
+		}
 		f.revokeLease(owner)
 		f.revokeLease(plain)
 		f.promote()
@@ -87,6 +90,7 @@ func TestTheStepThatAFixNamesRemovesAKeptUser(t *testing.T) {
 	l := f.lease("reader")
 	f.srv.Exec(t, `SET ROLE "`+l.username+`"; CREATE TABLE stock (); RESET ROLE`)
 	f.stopReplication()
+	f.srv.Exec(t, "DROP TABLE stock") // only at the old primary, where it would keep its owner
 	f.revokeLease(l)
 	f.promote()
 	f.moveTo(f.replica)

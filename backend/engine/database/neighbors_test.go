@@ -63,18 +63,18 @@ func awaitEnded(t *testing.T, s *dbtest.Session) {
 func TestAbandonedStatementsDoNotStayAtTheServer(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
 		m := newMount(t, kind)
-		table := map[string]string{"postgres": "counted", "mariadb": "test.counted"}[kind]
+		waiting := map[string]string{"postgres": "SELECT n FROM counted FOR UPDATE", "mariadb": "UPDATE test.counted SET n = n + 1"}[kind]
 		m.connect(m.srv.Addr, m.superuser())
 		m.srv.Exec(t, "CREATE TABLE counted (n int)", "INSERT INTO counted VALUES (0)")
 		t.Cleanup(func() { m.srv.Exec(t, "DROP TABLE counted") })
 		patience := map[string]string{"mariadb": "SET innodb_lock_wait_timeout = 600; "}[kind]
-		m.role("app", fields{"creation_statements": patience + "UPDATE " + table + " SET n = n + 1; " + creation[kind]})
+		m.role("app", fields{"creation_statements": patience + waiting + "; " + creation[kind]})
 		m.holdAsRoot("BEGIN", "UPDATE counted SET n = 1")
 		for range 3 {
 			giveUp := m.startIssuances("app", 6)
-			eventually(t, "statements that wait", func() bool { return m.running("UPDATE") == 3 })
+			eventually(t, "statements that wait", func() bool { return m.running(waiting) == 3 })
 			giveUp()
-			eventually(t, "no statement that waits", func() bool { return m.running("UPDATE") == 0 })
+			eventually(t, "no statement that waits", func() bool { return m.running(waiting) == 0 })
 		}
 	})
 }
