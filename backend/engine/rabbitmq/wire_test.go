@@ -29,7 +29,8 @@ func TestHTTPSNeverFallsBackToPlainHTTP(t *testing.T) {
 	plain.Start()
 
 	uri := strings.Replace(plain.URL, "http:", "https:", 1)
-	if _, err := newMountVia(t, dialer).try("config/connection", params{"connection_uri": uri, "username": "u", "password": "p"}); err == nil {
+	_, err := newMountVia(t, dialer).try("config/connection", params{"connection_uri": uri, "username": "u", "password": "p"})
+	if err == nil {
 		t.Error("the connection was accepted")
 	}
 }
