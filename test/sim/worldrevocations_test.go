@@ -297,13 +297,13 @@ func (e *exercise) obeyService() {
 		e.check(e.target.account(e.credential(r).user).Rights != "all", "a caller replaces the parameters of a role")
 	}
 
-	status, end := pick(e.rng, []int{403, 404, 500, 503}), e.lookup(c.id()).text("data.expire_time")
+	status, end := pick(e.rng, []int{403, 404, 410, 500, 503}), e.lookup(c.id()).text("data.expire_time")
 	repair, renewal := e.override("renew", webhook.Override{Status: status}), params{"lease_id": c.id(), "increment": time.Hour}
 	e.refused(400, "sys/leases/renew", renewal)
 	repair()
 	e.equal("the end after a failed renewal", e.lookup(c.id()).text("data.expire_time"), end)
 	again := e.try("POST", "sys/leases/renew", renewal)
-	e.checkTimed(again.ok() == (status >= 500), "after the service's %d: %v", status, again)
+	e.checkTimed(again.ok() == (status != 403 && status != 410), "after the service's %d: %v", status, again)
 	e.putRole(params{"renewable": false})
 	e.refused(400, "sys/leases/renew", params{"lease_id": e.get(ownCreds).id()})
 
