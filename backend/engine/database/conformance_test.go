@@ -23,8 +23,8 @@ var faultSteps = map[string]steps{
 		half: []string{"CREATE ROLE", "DROP ROLE", "VALID UNTIL"}, // after the lock; after NOLOGIN was committed
 	},
 	"mariadb": {
-		last: []string{"GRANT ", "DROP USER", "MAX_USER_CONNECTIONS"},
-		half: []string{"GRANT ", "SHOW ENGINE", "MAX_USER_CONNECTIONS"},
+		last: []string{"GRANT ", "DROP USER", "RELEASE_LOCK"}, // a renewal changes nothing
+		half: []string{"GRANT ", "SHOW ENGINE", "RELEASE_LOCK"},
 	},
 }
 
@@ -54,11 +54,7 @@ func TestConformance(t *testing.T) {
 			proxy := dbtest.StartProxy(t, srv.Addr)
 			m.connect(proxy.Addr, nil)
 
-			role := map[string]any{}
-			if kind == "mariadb" { // without statements, a renewal only checks that the login exists
-				role["renew_statements"] = "ALTER USER '{{name}}'@'%' WITH MAX_USER_CONNECTIONS 20"
-			}
-			m.role("app", role)
+			m.role("app", nil)
 
 			h := &backendtest.Harness{
 				Backend: m.engine,

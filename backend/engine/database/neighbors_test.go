@@ -219,7 +219,8 @@ func TestSettingsOfAMySQLSessionDoNotMatter(t *testing.T) {
 		t.Errorf("the check says %q", got)
 	}
 
-	m.role("app", fields{"renew_statements": `INSERT INTO test."noted" VALUES ('waits ' || @@lock_wait_timeout)`})
+	const note = `INSERT INTO test."noted" VALUES ('waits ' || @@lock_wait_timeout)`
+	m.role("app", fields{"creation_statements": creation["mariadb"] + "; " + note})
 	l := m.issue("app")
 	s := l.session()
 	must(t, l.renew(t.Context()))

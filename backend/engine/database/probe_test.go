@@ -18,14 +18,19 @@ func TestSilentConnectionsAreReplaced(t *testing.T) {
 		t.Parallel()
 		m, proxy := newProxiedMount(t, kind)
 		sleep := map[string]string{"postgres": "SELECT pg_sleep(0.1)", "mariadb": "DO SLEEP(0.1)"}[kind]
-		m.role("app", map[string]any{"renew_statements": sleep})
-		logins := []*login{m.issue("app"), m.issue("app"), m.issue("app")}
+		m.role("app", map[string]any{"creation_statements": sleep + "; " + creation[kind]})
 
-		for proxy.Peak() < len(logins) && !t.Failed() {
+		// Creations that overlap fill the pool.
+		const connections = 3
+		var logins []*login
+		for proxy.Peak() < connections && !t.Failed() {
 			var wg sync.WaitGroup
-			for _, l := range logins {
+			for range connections {
+				l, err := m.prepare("app")
+				must(t, err)
+				logins = append(logins, l)
 				wg.Go(func() {
-					if err := l.renew(t.Context()); err != nil {
+					if err := l.create(t.Context()); err != nil {
 						t.Error(err)
 					}
 				})
@@ -52,13 +57,14 @@ func TestSilentConnectionsAreReplaced(t *testing.T) {
 func TestStatementWithUnknownOutcomeIsNotSentAgain(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
 		m, proxy := newProxiedMount(t, kind)
-		m.role("app", map[string]any{"renew_statements": "SELECT 'only once'"})
-		l := m.issue("app")
+		m.role("app", map[string]any{"creation_statements": "SELECT 'only once'; " + creation[kind]})
+		l, err := m.prepare("app")
+		must(t, err)
 		proxy.Plant(dbtest.Fault{At: []string{"only once"}, After: true})
-		if err := l.renew(t.Context()); err == nil {
-			t.Errorf("renew: got no error after %d statements", proxy.Hits())
+		if err := l.create(t.Context()); err == nil {
+			t.Errorf("create: got no error after %d statements", proxy.Hits())
 		} else if proxy.Hits() != 1 {
-			t.Errorf("renew: got %v after %d statements, want one statement", err, proxy.Hits())
+			t.Errorf("create: got %v after %d statements, want one statement", err, proxy.Hits())
 		}
 		proxy.Heal()
 		must(t, l.destroy(t.Context()))

@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"strconv"
 	"strings"
@@ -13,7 +14,16 @@ import (
 var _ dialect.ServerAdviser = (*server)(nil)
 
 // RoleAdvice implements dialect.RoleAdviser.
-func (Dialect) RoleAdvice(role dialect.Role) []string { return sqldb.PasswordAdvice(role) }
+func (Dialect) RoleAdvice(role dialect.Role) []string {
+	advice := sqldb.PasswordAdvice(role)
+
+	// Until its connection exists, the role may be one for another kind of server.
+	hasConnection := role.Account != ""
+	if hasConnection && sqldb.Code(role, dialect.ForRenewal) != "" {
+		advice = append(advice, "renew_statements do not run at MySQL and MariaDB, whose users do not expire: leave them out")
+	}
+	return advice
+}
 
 // ServerAdvice implements dialect.ServerAdviser.
 func (s *server) ServerAdvice(ctx context.Context, _ []dialect.Role) (advice []dialect.Advice, err error) {
@@ -25,7 +35,8 @@ func (s *server) ServerAdvice(ctx context.Context, _ []dialect.Role) (advice []d
 
 	// SHOW leaves out the names that a server does not know, where SELECT would fail.
 	queries := []string{
-		"SHOW GLOBAL VARIABLES WHERE Variable_name IN ('version', 'general_log', 'log_raw')",
+		"SHOW GLOBAL VARIABLES WHERE Variable_name IN ('version', 'general_log', 'log_raw', " +
+			"'group_replication_group_name', 'group_replication_group_seeds', 'group_replication_local_address')",
 		"SHOW GLOBAL STATUS LIKE 'wsrep_cluster_size'",
 	}
 	values := map[string]string{}
@@ -41,6 +52,15 @@ func (s *server) ServerAdvice(ctx context.Context, _ []dialect.Role) (advice []d
 	}
 	for _, text := range adviceFor(values, len(s.replicas)) {
 		advice = append(advice, dialect.Advice{Text: text})
+	}
+
+	members, err := countGroupMembers(ctx, c, values)
+	if err != nil {
+		return advice, err
+	}
+	if members > len(s.replicas)+1 {
+		advice = append(advice, dialect.Advice{Text: fmt.Sprintf("the server is one of %d members of a replication group, and sessions of "+
+			"ended logins stay open at members that the connection does not name: list every member in replicas", members)})
 	}
 
 	// Whatever reads the binary log counts as a replica here, since the server does not tell them apart.
@@ -64,4 +84,29 @@ func adviceFor(values map[string]string, replicas int) (advice []string) {
 			"at nodes that the connection does not name: list every node in replicas", nodes))
 	}
 	return advice
+}
+
+// countGroupMembers returns the size of the server's group in MySQL's Group Replication, or 0 if it has none. values are its variables.
+func countGroupMembers(ctx context.Context, c *sql.Conn, values map[string]string) (int, error) {
+	if values["group_replication_group_name"] == "" {
+		return 0, nil
+	}
+
+	// Few accounts may read this table. For the others, the server's configuration has to do.
+	members, err := queryColumn(ctx, c, "SELECT MEMBER_ID FROM performance_schema.replication_group_members")
+	if fromServer(err) {
+		return countConfiguredMembers(values), nil
+	}
+	return len(members), err
+}
+
+// countConfiguredMembers returns how many members a server's variables name, and at least 2: the first member of a group needs no seeds.
+func countConfiguredMembers(values map[string]string) int {
+	list := values["group_replication_group_seeds"] + "," + values["group_replication_local_address"]
+
+	addresses := map[string]bool{}
+	for _, address := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
+		addresses[strings.ToLower(address)] = true
+	}
+	return max(len(addresses), 2)
 }

@@ -26,3 +26,17 @@ func TestGaleraNodesThatTheConnectionDoesNotNameAreWarnedOf(t *testing.T) {
 		}
 	}
 }
+
+func TestTheMembersOfAGroupAreCountedFromItsConfiguration(t *testing.T) {
+	for seeds, want := range map[string]int{
+		"":                            2,
+		"db1:33061,db2:33061":         2,
+		"db2:33061, db3:33061":        3,
+		"DB1:33061,db2:33061,db3:330": 3,
+	} {
+		values := map[string]string{"group_replication_group_seeds": seeds, "group_replication_local_address": "db1:33061"}
+		if got := countConfiguredMembers(values); got != want {
+			t.Errorf("seeds %q: got %d members, want %d", seeds, got, want)
+		}
+	}
+}

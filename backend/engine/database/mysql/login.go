@@ -103,15 +103,10 @@ func rollBack(ctx context.Context, c *sql.Conn, l *dialect.Login, cause error) e
 	return cause
 }
 
-// Renew runs the statements, if there are any: logins of these servers do not expire.
+// Renew only checks that the login exists, since logins of these servers do not expire. It runs no statements. Vault and OpenBao do not
+// either, so roles from there may have some that have never worked.
 func (s *server) Renew(ctx context.Context, l *dialect.Login) error {
-	statements := sqldb.Statements(l)
-	steps, err := statements.Render(l.Values())
-	if err != nil {
-		return err
-	}
-
-	return s.withLoginLockAtPrimary(ctx, l.Name, statements, func(c *sql.Conn) error {
+	return s.withLoginLockAtPrimary(ctx, l.Name, nil, func(c *sql.Conn) error {
 		hosts, err := s.hostsUnlessBlocked(ctx, c, l.Name)
 		switch {
 		case classify(err).Locked:
@@ -121,8 +116,7 @@ func (s *server) Renew(ctx context.Context, l *dialect.Login) error {
 		case len(hosts) == 0:
 			return dialect.ErrAbsent
 		}
-
-		return execAll(ctx, c, steps)
+		return nil
 	})
 }
 
