@@ -56,8 +56,8 @@ type Subcode string
 
 // The subcodes.
 const (
-	// SubcodeReplicaPending comes with CodeRevocationFailed. The database user is disabled and its sessions at the primary were ended, but
-	// the revocation has to wait for a replica.
+	// SubcodeReplicaPending comes with CodeRevocationFailed. The database user is disabled, and the sessions that are known to be its own at
+	// the primary were ended. The revocation has to wait for a replica, or for a session whose user the server does not tell.
 	SubcodeReplicaPending Subcode = "replica_pending"
 	// SubcodeCredentialGone comes with CodeLeaseNotRenewable. The lease is still active, but its target no longer has the credential.
 	SubcodeCredentialGone Subcode = "credential_gone"

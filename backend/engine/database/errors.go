@@ -100,9 +100,9 @@ func (c *connection) destroyError(err error) error {
 		doing += ": " + class.Remedy
 	}
 
-	// A login that could not even be disabled still works, so the pauses before its retries stay short.
+	// A login that could not even be disabled still works, and so does a session that is left, so the pauses before the retries stay short.
 	waiting := backend.Waiting
-	if errors.As(err, new(*dialect.NotDisabled)) {
+	if errors.As(err, new(*dialect.NotDisabled)) || errors.As(err, new(*dialect.Unattributed)) {
 		waiting = backend.WaitingUrgently
 	}
 

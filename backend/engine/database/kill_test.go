@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // Managed servers allow no account to KILL, but have a procedure for it. Without both, the error names the missing privilege, and
@@ -24,7 +25,7 @@ func TestSessionsAreEndedByAProcedure(t *testing.T) {
 	err := l.destroy(t.Context())
 	if !backend.IsPermanent(err) {
 		t.Errorf("got %v, want a permanent error", err)
-	} else if !strings.Contains(err.Error(), "grant it CONNECTION ADMIN") {
+	} else if !strings.Contains(err.Error(), dbtest.Respell("grant it CONNECTION ADMIN")) {
 		t.Errorf("got %v, want an error that names the privilege", err)
 	}
 	l.wantLiving(false)

@@ -9,8 +9,10 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 const (
@@ -119,3 +121,19 @@ func (l *login) wantCleanDrop(t *testing.T) {
 		t.Errorf("got the warning %q, want none", l.dropWarning.Text)
 	}
 }
+
+// wantDropToWait checks that a drop waits for a session, in short pauses, with the texts in what its lease keeps of the error.
+func (l *login) wantDropToWait(t *testing.T, texts ...string) {
+	t.Helper()
+	err := l.destroy(t.Context())
+	if !backend.IsWaiting(err) || !backend.IsUrgent(err) {
+		t.Fatalf("got %v, want an error that waits, and is retried soon", err)
+	}
+	for _, text := range append(texts, "performance_schema.threads would tell") {
+		wantPart(t, lease.CauseText(err), text)
+	}
+	l.wantRefused()
+}
+
+// wait waits for the end of the statement, and leaves its result for wantEnded.
+func (c *call) wait() { c.done <- <-c.done }

@@ -67,6 +67,9 @@ func TestSessionsEndAtReplicas(t *testing.T) {
 		wantEnded(t, s, true)
 
 		// Until the replica knows that the login is closed, it admits new sessions.
+		if kind == "mariadb" && dbtest.IsMySQL() && !dbtest.Unfriendly() {
+			r.useAHigherGTID(t)
+		}
 		l = r.issue("app")
 		l.sessionAt(t, r.replica)
 		r.replica.Exec(t, r.pause)
@@ -107,6 +110,19 @@ func TestSessionsEndAtReplicas(t *testing.T) {
 		must(t, l.destroy(t.Context()))
 		l.wantLiving(false)
 	})
+}
+
+// useAHigherGTID leaves a gap in MySQL's GTIDs, so that later transactions have lower numbers, as after two switchovers in a group.
+func (r *replicated) useAHigherGTID(t *testing.T) {
+	c, err := r.srv.DB(t).Conn(t.Context())
+	must(t, err)
+	defer c.Close()
+
+	gtid := r.srv.Column(t, "SELECT @@server_uuid")[0] + ":1000000"
+	for _, step := range []string{"SET gtid_next = '" + gtid + "'", "BEGIN", "COMMIT", "SET gtid_next = 'AUTOMATIC'"} {
+		_, err := c.ExecContext(t.Context(), step)
+		must(t, err)
+	}
 }
 
 // A lease can be shorter than the lag.

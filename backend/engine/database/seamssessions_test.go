@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
-// leftover returns a session whose login has been dropped, like one that was inside a stored program during its revocation.
+// leftover returns a session whose login has been dropped, like one whose lease was removed by force.
 func (s *statics) leftover() (alive func() bool) {
 	l := s.lease("app")
 	alive = s.open(l.shown)
@@ -45,9 +45,8 @@ func TestANewClusterEndsNoLeftoverSessionOfTheOldOne(t *testing.T) {
 
 // The login is gone when the watch for its sessions begins. The end of the call's context stands for a lost leadership, and for a
 // timeout during a pause of the process.
-func TestADropThatIsAbandonedLeavesItsWarningToTheNextLeader(t *testing.T) {
+func TestADropThatIsAbandonedLeavesItsWaitToTheNextLeader(t *testing.T) {
 	p := newPrograms(t, dbtest.StartMariaDBWith(t, "--performance-schema=OFF"))
-	p.write("roles/app", fields{"max_holders": "1"})
 	l := p.issue("app")
 	hidden := p.call(t, l.name, l.password, "CALL plain()")
 
@@ -56,16 +55,14 @@ func TestADropThatIsAbandonedLeavesItsWarningToTheNextLeader(t *testing.T) {
 	go func() { first <- l.destroy(ctx) }()
 	eventually(t, "the drop of the login", func() bool { return len(living(t, p.kind, p.srv, l.name)) == 0 })
 	abandon()
-	if err := <-first; err == nil && l.dropWarning.Text == "" { // on a slow machine the watch may have ended by itself
-		t.Error("the abandoned drop reports a success without a warning")
+	if err := <-first; err == nil {
+		t.Error("the abandoned drop reports a success")
 	}
 
 	p.engine = newEngine(t)
-	must(t, l.destroy(t.Context()))
-	wantPart(t, l.dropWarning.Text, "session "+hidden.id)
-	if got := p.issue("app").warnings; len(got) != 1 {
-		t.Errorf("the next holder got the warnings %q, want one about %s", got, l.name)
-	}
+	l.wantDropToWait(t, "session "+hidden.id)
 	p.openGate(t)
-	<-hidden.done
+	hidden.wait()
+	l.wantCleanDrop(t)
+	hidden.wantEnded(t, true)
 }

@@ -23,12 +23,6 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 		return nil, err
 	}
 
-	// With max_holders, the sessions of former holders are ended, as far as possible, before the next one gets access.
-	holderWarnings, err := b.pools.recheckHolders(ctx, in.Request, in.Role)
-	if err != nil {
-		return nil, backend.NothingCreated(err)
-	}
-
 	// The function runs again if the connection's password is rotated meanwhile. sent records whether any of its runs may have reached the
 	// server.
 	var login map[string]any
@@ -61,7 +55,7 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 	if err != nil {
 		return nil, err
 	}
-	return &backend.Created{Data: login, Internal: internal, Warnings: append(warnings, holderWarnings...)}, nil
+	return &backend.Created{Data: login, Internal: internal, Warnings: warnings}, nil
 }
 
 // makeLogin creates the login of an intent and returns its password. It adds to data what later calls need to know about the login.
@@ -101,7 +95,7 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, data *leaseDat
 	}
 
 	// The drop will need these to narrow down which sessions can be the login's.
-	if _, ok := p.Server.(dialect.SessionTracker); ok {
+	if login.Older != (dialect.OlderSessions{}) {
 		data.Mark = backend.Mark(in.Request.Cluster)
 		data.Older = login.Older
 	}
@@ -255,18 +249,6 @@ func (p *pool) dropLogin(ctx context.Context, d *backend.Destruction, data *leas
 	backend.NoteContactAt(ctx, connections.Prefix+data.Connection)
 	err = p.Drop(ctx, login)
 	d.Kept = login.Kept
-
-	// The login is dropped, but a session is left that may be its own. That is a success with a warning.
-	if left, ok := errors.AsType[*dialect.Unattributed](err); ok {
-		d.Warning = lease.Warning{Text: left.Text, Minor: left.Minor}
-		return rememberHolder(ctx, d, formerHolder{
-			Connection: data.Connection,
-			Login:      login.Name,
-			Warning:    left.Error(),
-			Older:      login.Older,
-			AtDrop:     left.AtDrop,
-		})
-	}
 	if err != nil {
 		return p.conn.destroyError(err)
 	}

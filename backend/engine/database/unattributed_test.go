@@ -14,39 +14,25 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-func (l *login) wantWarnedDrop(t *testing.T, minor bool, texts ...string) {
-	t.Helper()
-	must(t, l.destroy(t.Context()))
-	for _, text := range append(texts, "performance_schema=ON", "SELECT ON performance_schema.threads") {
-		wantPart(t, l.dropWarning.Text, text)
-	}
-	if l.dropWarning.Minor != minor {
-		t.Errorf("the warning is minor: %v, want %v", l.dropWarning.Minor, minor)
-	}
-}
-
 func TestSessionsWithoutPerformanceSchema(t *testing.T) {
 	srv := dbtest.StartMariaDBWith(t, "--performance-schema=OFF")
 	newPrograms(t, srv)
 
 	tests := map[string]func(*testing.T, *programs){
-		"plain queries are attributed at once":         plainQueriesAreAttributed,
-		"a session that comes out is ended":            sessionThatComesOutIsEnded,
-		"every candidate is named":                     everyCandidateIsNamed,
-		"a long call is watched once":                  longCallIsWatchedOnce,
-		"other users in a login's program go on":       othersInALoginsProgramGoOn,
-		"a dropped event is ended":                     droppedEventIsEnded,
-		"a definer's long host hides nothing":          longHostHidesNothing,
-		"a login with a plain host":                    loginWithAPlainHost,
-		"a session after the drop is not the holder's": laterSessionIsNotTheHolders,
-		"the next holder is warned":                    nextHolderIsWarned,
-		"without seeing definers, busy is unknown":     busyIsUnknownWithoutDefiners,
-		"the oldest former holder is not forgotten":    oldestHolderIsNotForgotten,
-		"a session older than the login is not its":    olderSessionIsNotTheLogins,
-		"a view shows its definer only in a function":  viewShowsItsDefinerOnlyInAFunction,
-		"a kept definer's session is named":            keptDefinersSessionIsNamed,
-		"failed statements are still reported":         failedStatementsAreReportedBesideASession,
-		"a static role warns":                          staticRoleWarns,
+		"plain queries are attributed at once":        plainQueriesAreAttributed,
+		"a session that comes out is ended":           sessionThatComesOutIsEnded,
+		"every candidate is awaited":                  everyCandidateIsAwaited,
+		"a long call is watched once":                 longCallIsWatchedOnce,
+		"other users in a login's program go on":      othersInALoginsProgramGoOn,
+		"a dropped event is ended":                    droppedEventIsEnded,
+		"a definer's long host hides nothing":         longHostHidesNothing,
+		"a login with a plain host":                   loginWithAPlainHost,
+		"without seeing definers, busy is unknown":    busyIsUnknownWithoutDefiners,
+		"a session older than the login is not its":   olderSessionIsNotTheLogins,
+		"a view shows its definer only in a function": viewShowsItsDefinerOnlyInAFunction,
+		"a kept definer's session is named":           keptDefinersSessionIsNamed,
+		"failed statements are still reported":        failedStatementsAreReportedBesideASession,
+		"a static role warns":                         staticRoleWarns,
 	}
 	if !dbtest.IsMySQL() { // it does not replace a program that runs
 		tests["callers of a replaced program are watched"] = callersOfAReplacedProgramAreWatched
@@ -93,17 +79,19 @@ func sessionThatComesOutIsEnded(t *testing.T, p *programs) {
 	other.wantEnded(t, false)
 }
 
-func everyCandidateIsNamed(t *testing.T, p *programs) {
+func everyCandidateIsAwaited(t *testing.T, p *programs) {
 	l := p.issue("app")
 	other := p.call(t, "visitor", "p", "CALL plain()")
 	first := p.call(t, l.name, l.password, "CALL plain()")
 	second := p.call(t, l.name, l.password, "CALL plain()")
-	l.wantWarnedDrop(t, false, "session "+other.id, "session "+first.id, "session "+second.id)
+	l.wantDropToWait(t, "(and 2 more)")
 
 	p.openGate(t)
 	first.wait()
 	second.wait()
 	l.wantCleanDrop(t)
+	first.wantEnded(t, true)
+	second.wantEnded(t, true)
 	other.wantEnded(t, false)
 }
 
@@ -114,7 +102,7 @@ func longCallIsWatchedOnce(t *testing.T, p *programs) {
 		logins = append(logins, p.issue("app"))
 	}
 	other := p.call(t, "visitor", "p", "CALL plain()")
-	logins[0].wantWarnedDrop(t, false, "session "+other.id, "KILL "+other.id)
+	logins[0].wantDropToWait(t, "session "+other.id)
 
 	sweeps := func() (n int) { // each begins with this statement
 		must(t, p.srv.DB(t).QueryRow("SHOW GLOBAL STATUS LIKE 'Com_show_engine_mutex'").Scan(new(string), &n))
@@ -122,7 +110,7 @@ func longCallIsWatchedOnce(t *testing.T, p *programs) {
 	}
 	before := sweeps()
 	for _, l := range logins[1:] {
-		l.wantWarnedDrop(t, false, "session "+other.id)
+		l.wantDropToWait(t, "session "+other.id)
 	}
 	if n := sweeps() - before; n < drops || n > 4*drops {
 		t.Errorf("%d drops made %d sweeps, want at most 4 each", drops, n)
@@ -149,7 +137,7 @@ func callersOfAReplacedProgramAreWatched(t *testing.T, p *programs) {
 	l.run("CREATE PROCEDURE job() DO " + atGate)
 	own, other := p.call(t, l.name, l.password, "CALL job()"), p.call(t, live.name, live.password, "CALL job()")
 	p.srv.Exec(t, "DROP PROCEDURE test.job", "CREATE DEFINER = dba PROCEDURE test.job() DO 1")
-	l.wantWarnedDrop(t, false)
+	l.wantDropToWait(t)
 	p.openGate(t)
 	own.wait()
 	other.wantEnded(t, false)
@@ -179,7 +167,7 @@ func longHostHidesNothing(t *testing.T, p *programs) {
 		"CREATE DEFINER = "+definer+" PROCEDURE test.of_long() DO "+atGate)
 	l := p.issue("app")
 	c := p.call(t, l.name, l.password, "CALL of_long()")
-	l.wantWarnedDrop(t, false, "session "+c.id)
+	l.wantDropToWait(t, "session "+c.id)
 	p.openGate(t)
 	c.wait()
 }
@@ -211,84 +199,12 @@ func loginWithAPlainHost(t *testing.T, p *programs) {
 	if dbtest.IsMySQL() { // it keeps a definer by itself
 		wantPart(t, fmt.Sprint(unseen.destroy(t.Context())), "is the DEFINER")
 	} else {
-		unseen.wantWarnedDrop(t, false)
+		unseen.wantDropToWait(t)
 	}
 	p.openGate(t)
 	own.wantEnded(t, true)
 	must(t, <-done)
 }
-
-func laterSessionIsNotTheHolders(t *testing.T, p *programs) {
-	p.write("roles/app", map[string]any{"max_holders": "1"})
-	former := p.issue("app")
-	doubted := p.call(t, "visitor", "p", "CALL plain()")
-	former.wantWarnedDrop(t, false, "session "+doubted.id)
-	p.openGate(t)
-	doubted.wait()
-
-	later := p.call(t, "visitor", "p", "CALL plain()")
-	p.engine = newEngine(t) // another leader
-	if got := p.issue("app").warnings; len(got) > 0 {
-		t.Errorf("session %s began after the drop, but got the warnings %q", later.id, got)
-	}
-	p.openGate(t)
-	later.wantEnded(t, false)
-}
-
-func nextHolderIsWarned(t *testing.T, p *programs) {
-	p.write("roles/app", map[string]any{"max_holders": "1"})
-	former := p.issue("app")
-	c := p.call(t, former.name, former.password, "CALL plain()")
-	// The role moves during the lease, to a server that knows nothing of the session.
-	moved := server(t, "mariadb")
-	p.write("config/moved", map[string]any{"plugin_name": plugins["mariadb"], "connection_url": moved.URL(moved.Addr),
-		"username": moved.User, "password": moved.Password, "allowed_roles": "*"})
-	p.write("roles/app", map[string]any{"db_name": "moved"})
-	former.wantWarnedDrop(t, false, "session "+c.id)
-
-	p.engine = newEngine(t) // another leader
-	next := p.issue("app")
-	wantPart(t, strings.Join(next.warnings, "\n"), "the former holder "+former.name+" was revoked, but a session may still be open")
-	p.openGate(t)
-	c.wait()
-	next.wantCleanDrop(t)
-	eventually(t, "a holder without a warning", func() bool {
-		l := p.issue("app")
-		l.wantCleanDrop(t) // other tests share that server
-		return len(l.warnings) == 0
-	})
-	c.wantEnded(t, true)
-}
-
-func oldestHolderIsNotForgotten(t *testing.T, p *programs) {
-	p.write("roles/app", map[string]any{"max_holders": "1"})
-	var holders []*login
-	for range 10 { // more than are remembered; the engine does not count the slots
-		holders = append(holders, p.issue("app"))
-	}
-
-	first, unlisted := holders[0], holders[8]
-	calls := []*call{p.call(t, first.name, first.password, "CALL plain()"), p.call(t, unlisted.name, unlisted.password, "CALL plain()")}
-	for _, l := range holders {
-		l.wantWarnedDrop(t, false)
-	}
-
-	if got := p.issue("app").warnings; len(got) != 1 || !strings.Contains(got[0], first.name) {
-		t.Errorf("got the warnings %q, want one about %s", got, first.name)
-	}
-
-	p.openGate(t)
-	for _, c := range calls {
-		c.wait()
-	}
-	eventually(t, "a holder without a warning", func() bool { return len(p.issue("app").warnings) == 0 })
-	for _, c := range calls {
-		p.wantGone(t, c)
-	}
-}
-
-// wait waits for the end of the statement, and leaves its result for wantEnded.
-func (c *call) wait() { c.done <- <-c.done }
 
 // wantGone waits for the end of a session whose KILL nobody has waited for.
 func (p *programs) wantGone(t *testing.T, c *call) {
@@ -306,7 +222,7 @@ func olderSessionIsNotTheLogins(t *testing.T, p *programs) {
 
 	// The IDs of another server, or of this one before a restart, say nothing.
 	moved.internal = bytes.Replace(moved.internal, []byte(`"server":"`), []byte(`"server":"another `), 1)
-	moved.wantWarnedDrop(t, false, "session "+other.id)
+	moved.wantDropToWait(t, "session "+other.id)
 	p.openGate(t)
 	other.wantEnded(t, false)
 }
@@ -353,16 +269,17 @@ func viewShowsItsDefinerOnlyInAFunction(t *testing.T, p *programs) {
 
 // connectWithoutDefiners changes to an account that has only the grants that are required.
 func (p *programs) connectWithoutDefiners(t *testing.T) {
-	p.srv.Exec(t, "CREATE USER IF NOT EXISTS earlier IDENTIFIED BY 'p'", "GRANT CREATE USER, PROCESS, CONNECTION ADMIN ON *.* TO earlier",
+	p.srv.Exec(t, "CREATE USER IF NOT EXISTS earlier IDENTIFIED BY 'Earlier-9'",
+		"GRANT CREATE USER, PROCESS, CONNECTION ADMIN ON *.* TO earlier",
 		"GRANT SELECT ON mysql.user TO earlier")
-	p.connect(p.srv.Addr, map[string]any{"username": "earlier", "password": "p"})
+	p.connect(p.srv.Addr, map[string]any{"username": "earlier", "password": "Earlier-9"})
 }
 
 func busyIsUnknownWithoutDefiners(t *testing.T, p *programs) {
 	l := p.issue("app")
 	p.connectWithoutDefiners(t)
 	hidden, busy := p.call(t, l.name, l.password, "CALL of_no_account()"), p.call(t, l.name, l.password, "DO "+atGate)
-	l.wantWarnedDrop(t, true, "session "+hidden.id)
+	l.wantDropToWait(t, "session "+hidden.id)
 	p.openGate(t)
 	busy.wantEnded(t, true)
 	<-hidden.done
@@ -389,7 +306,7 @@ func staticRoleWarns(t *testing.T, p *programs) {
 
 func TestPerformanceSchemaWithoutRoomForThreads(t *testing.T) {
 	srv := dbtest.StartMariaDBWith(t, "--performance-schema=ON", "--performance-schema-max-thread-instances=0")
-	hiddenSessionIsReported(t, newPrograms(t, srv))
+	hiddenSessionIsAwaited(t, newPrograms(t, srv))
 }
 
 // The account may not read performance_schema, and information_schema.EVENTS fails.
@@ -398,7 +315,7 @@ func TestSessionsAtAServerThatRefusesQueries(t *testing.T) {
 	newPrograms(t, srv)
 	srv.Exec(t, "REVOKE SELECT ON performance_schema.threads FROM leasehold")
 	for name, test := range map[string]func(*testing.T, *programs){
-		"a hidden session is reported":           hiddenSessionIsReported,
+		"a hidden session is awaited":            hiddenSessionIsAwaited,
 		"plain queries are attributed at once":   plainQueriesAreAttributed,
 		"other users in a login's program go on": othersInALoginsProgramGoOn,
 	} {
@@ -409,13 +326,15 @@ func TestSessionsAtAServerThatRefusesQueries(t *testing.T) {
 	}
 }
 
-func hiddenSessionIsReported(t *testing.T, p *programs) {
+func hiddenSessionIsAwaited(t *testing.T, p *programs) {
 	l := p.issue("app")
 	hidden, busy := p.call(t, l.name, l.password, "CALL plain()"), p.call(t, l.name, l.password, "DO "+atGate)
-	l.wantWarnedDrop(t, false, "session "+hidden.id)
+	l.wantDropToWait(t, "session "+hidden.id)
 	p.openGate(t)
 	busy.wantEnded(t, true)
 	hidden.wait()
+	l.wantCleanDrop(t)
+	hidden.wantEnded(t, true)
 }
 
 func failedScanPreventsNoKill(t *testing.T, p *programs) {
@@ -450,8 +369,9 @@ func TestAnUnattributedSessionAtAReplica(t *testing.T) {
 	})
 	there := &programs{mount: mountBefore(t, "mariadb", replica)}
 	c := there.call(t, l.name, l.password, "CALL plain()")
-	must(t, l.destroyPatiently(t))
-	wantPart(t, l.dropWarning.Text, "session "+c.id+" at replica "+replica.Addr)
+	eventually(t, "the wait for the session", func() bool {
+		return strings.Contains(fmt.Sprint(l.destroy(t.Context())), "session "+c.id+" at replica "+replica.Addr)
+	})
 	there.openGate(t)
 	<-c.done
 	must(t, l.destroyPatiently(t))

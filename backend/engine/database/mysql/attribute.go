@@ -10,11 +10,12 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
-// The process list does not tell whose a busy session is (see sessionKiller). Three other sources help:
+// The process list does not tell whose a busy session is (see sessionKiller). Four other sources help:
 //
 //   - performance_schema has the user who logged in, if it is on and the account may read it.
 //   - A scan of the definers tells whether the user in the list may be a definer, or must be the client (see definers.go).
-//   - A session that began before the login was created, or after it was dropped, is not the login's.
+//   - A session that began before the login was created is not the login's.
+//   - InnoDB's status has the user who logged in, for a session that has a transaction (see transactions.go).
 
 // attribute returns the busy processes that are the user's, and those that may be. own is the caller's session.
 func (k *sessionKiller) attribute(ctx context.Context, c *sql.Conn, own process, busy []process) (users, unknown []process, err error) {
@@ -45,7 +46,32 @@ func (k *sessionKiller) attribute(ctx context.Context, c *sql.Conn, own process,
 	}
 
 	unknown, err = withoutOlder(ctx, c, k.older, unknown)
-	return users, unknown, err
+	if err != nil {
+		return nil, nil, err
+	}
+	inTransaction, unknown, err := k.attributeByTransaction(ctx, c, unknown)
+	return append(users, inTransaction...), unknown, err
+}
+
+// attributeByTransaction is the last step of attribute, for the processes about which no other source tells.
+func (k *sessionKiller) attributeByTransaction(ctx context.Context, c *sql.Conn, list []process) (users, unknown []process, err error) {
+	if len(list) == 0 {
+		return nil, nil, nil
+	}
+	scan, err := k.at.scanTransactions(ctx, c)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	for _, p := range list {
+		switch isUser, known := scan.attribute(p, k.name); {
+		case isUser:
+			users = append(users, p)
+		case !known:
+			unknown = append(unknown, p)
+		}
+	}
+	return users, unknown, nil
 }
 
 // loadDefiners sets k.definers, unless that is set already.
@@ -125,35 +151,34 @@ func sessionsSoFar(ctx context.Context, c *sql.Conn) (soFar dialect.OlderSession
 }
 
 // maxIDDistance is how far apart the IDs of two sessions can be and still tell which began first: IDs wrap around at 32 bits. The
-// differences below are unsigned, so one that would be negative is beyond this limit too.
+// difference below is unsigned, so one that would be negative is beyond this limit too.
 const maxIDDistance = 1 << 31
 
 // withoutOlder removes the older sessions from a list of the server's processes.
 func withoutOlder(ctx context.Context, c *sql.Conn, older dialect.OlderSessions, list []process) ([]process, error) {
 	isOlder := func(p process) bool { return older.LastID-p.id < maxIDDistance }
-	return withoutInSameRun(ctx, c, older.Server, list, isOlder)
-}
-
-// withoutNewer removes the sessions that began after the older ones from a list of the server's processes.
-func withoutNewer(ctx context.Context, c *sql.Conn, older dialect.OlderSessions, list []process) ([]process, error) {
-	firstNewID := older.LastID + 1
-	isNewer := func(p process) bool { return p.id-firstNewID < maxIDDistance }
-	return withoutInSameRun(ctx, c, older.Server, list, isNewer)
-}
-
-// withoutInSameRun returns the list without the processes that match, or all of it if their IDs may be from another run of the server.
-// run is a value of serverRun.
-func withoutInSameRun(ctx context.Context, c *sql.Conn, run string, list []process, match func(process) bool) ([]process, error) {
-	if run == "" || !slices.ContainsFunc(list, match) {
+	if older.Server == "" || !slices.ContainsFunc(list, isOlder) {
 		return list, nil
 	}
 
-	currentRun, err := queryColumn(ctx, c, "SELECT "+serverRun)
-	if connectionFailed(err) {
-		return nil, err
+	// The IDs of another run of the server say nothing.
+	if same, err := isCurrentRun(ctx, c, older.Server); !same {
+		return list, err
 	}
-	if !slices.Contains(currentRun, run) {
-		return list, nil
+	return slices.DeleteFunc(slices.Clone(list), isOlder), nil
+}
+
+// currentRun returns the value of serverRun, or "" if the server refuses the query.
+func currentRun(ctx context.Context, c *sql.Conn) (run string, err error) {
+	err = c.QueryRowContext(ctx, "SELECT "+serverRun).Scan(&run)
+	if fromServer(err) {
+		return "", nil
 	}
-	return slices.DeleteFunc(slices.Clone(list), match), nil
+	return run, err
+}
+
+// isCurrentRun reports whether the server is known not to have restarted since serverRun had this value.
+func isCurrentRun(ctx context.Context, c *sql.Conn, run string) (bool, error) {
+	current, err := currentRun(ctx, c)
+	return run != "" && run == current, err
 }

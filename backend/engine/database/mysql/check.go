@@ -203,11 +203,7 @@ func (s *server) checkSessions(ctx context.Context, c *sql.Conn, rights sessionR
 	}
 
 	if !s.mayKill(ctx, c, rights, replica) {
-		privilege := "CONNECTION_ADMIN"
-		if rights.mariadb {
-			privilege = "CONNECTION ADMIN"
-		}
-		problems = append(problems, rights.lacks("cannot end the sessions of logins", privilege+" ON *.*"))
+		problems = append(problems, rights.lacks("cannot end the sessions of logins", killGrant(ctx, c)))
 	}
 	return problems, seesErr
 }

@@ -30,7 +30,7 @@ func (s *server) mayKill(ctx context.Context, c *sql.Conn, rights sessionRights,
 
 // hasKillProcedure reports whether the account has a grant for the procedure with which a managed server ends sessions.
 func (r sessionRights) hasKillProcedure() bool {
-	return slices.ContainsFunc(killProcedures, func(name string) bool { return len(r.grants["PROCEDURE "+name]) > 0 })
+	return slices.ContainsFunc(managedServers, func(m managedServer) bool { return len(r.grants["PROCEDURE "+m.killProcedure]) > 0 })
 }
 
 // hasKillPrivilege reports whether the account has a privilege that allows KILL for the sessions of others.

@@ -48,6 +48,9 @@ func (s *server) withClosed(ctx context.Context, l *dialect.Login, login *closed
 // drop, so that error is only recorded in login.sweepErr.
 func (s *server) closeLogin(ctx context.Context, c *sql.Conn, l *dialect.Login, login *closedLogin) (err error) {
 	login.hosts, err = s.hostsUnlessBlocked(ctx, c, l.Name)
+	if err != nil || len(login.hosts) > 0 {
+		s.forgetDoubts(l.Name)
+	}
 	if err == nil {
 		login.locked, err = s.lockAccounts(ctx, c, l.Name, login.hosts)
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 // Drop drops a login. Before the role's statements, it locks the accounts and ends the sessions, because sessions survive their
-// user. An absent login is success once it has no session left. Unattributed sessions are watched last, so that they delay nothing
-// but the result.
+// user. An absent login is success once no session is left that may be its own. Unattributed sessions are watched last, so that they
+// delay nothing but the result.
 func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
 	if err := s.awaitReplicas(ctx, l); err != nil {
 		return err
@@ -27,23 +27,28 @@ func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
 		return dropErr
 	}
 
+	// A login that stays could be unlocked, so its next attempt must look at all sessions again.
+	afterWatch := keepNoDoubts
+	if dropErr == nil && l.Kept == "" {
+		afterWatch = (*sessionKiller).recordDoubts
+	}
+
 	// Once the login has been closed, its remaining sessions are ended even if the accounts could not be dropped.
-	atReplica, replicaErr := s.endReplicaSessions(ctx, l)
-	atPrimary, watchErr := login.sessions.watch(ctx)
+	var atReplica *unattributed
+	var replicaErr error
+	atPrimary, watchErr := login.sessions.watchDuring(ctx, func() {
+		atReplica, replicaErr = s.endSessionsAtReplicas(ctx, l, isGoneOrKept, afterWatch)
+	})
+	if watchErr == nil {
+		afterWatch(login.sessions)
+	}
 	left := combine(atPrimary, atReplica)
 
-	// The replicas come last, or the lease would seem to wait only for them.
-	err := errors.Join(dropErr, watchErr, replicaErr)
-	if err != nil {
-		return left.addTo(err)
+	// The waits come last, or the lease would seem to have no other problem.
+	if err := errors.Join(dropErr, watchErr); err != nil {
+		return left.addTo(errors.Join(err, replicaErr))
 	}
-	if left == nil {
-		return nil
-	}
-
-	// The engine may look for the session again, and can then rule out all that began after the drop.
-	left.atDrop = login.sessions.sessionsAtDrop(ctx)
-	return left.asError()
+	return errors.Join(replicaErr, left.asWait())
 }
 
 // dropClosed is the part of Drop that runs under the lock of the login's name, after the login was closed.

@@ -13,8 +13,8 @@ import (
 
 // sessionKiller ends the sessions of a user that can no longer log in, at one server: first sweep, then watch.
 //
-// The process list can show the definer for a session inside a stored program, and KILL USER goes by that too. Only performance_schema has
-// the user who logged in. Without it, a busy session that may be showing a definer is unattributed: it is neither killed nor ruled out
+// The process list can show the definer for a session inside a stored program, and KILL USER goes by that too. If no other source has the
+// user who logged in (see attribute.go), a busy session that may be showing a definer is unattributed: it is neither killed nor ruled out
 // until it shows its own user.
 type sessionKiller struct {
 	at   *instance
@@ -23,8 +23,6 @@ type sessionKiller struct {
 	mark string
 	// older has the sessions from before the user was created. They cannot be its own.
 	older dialect.OlderSessions
-	// atDrop is set if the user was dropped earlier. Only these sessions can be its own.
-	atDrop dialect.OlderSessions
 	// loginTimeout is how long connections that were open at the first look get to log in before they are killed. They may still succeed,
 	// since the server goes by the account as it was when the client sent the name. MySQL shows that name only after the password check.
 	loginTimeout time.Duration
@@ -33,6 +31,7 @@ type sessionKiller struct {
 	// candidates have been logging in or unattributed at every look. Sessions that began later have found the user closed. It is nil
 	// before the first look.
 	candidates map[uint64]bool
+	run        string // the value of serverRun to which the IDs of the candidates belong; "" until there are any
 	killed     map[uint64]bool
 	definers   *definerScan  // nil until it is needed
 	left       *unattributed // the sessions to report after the last look; nil if every session is attributed
@@ -44,7 +43,6 @@ func (in *instance) newSessionKiller(l *dialect.Login, timeout time.Duration) *s
 		name:         l.Name,
 		mark:         l.Mark,
 		older:        l.Older,
-		atDrop:       l.AtDrop,
 		loginTimeout: timeout,
 		killed:       map[uint64]bool{},
 	}
@@ -112,20 +110,19 @@ func (k *sessionKiller) look(ctx context.Context, c *sql.Conn) (wait bool, err e
 		return false, err
 	}
 	k.at.notePooled(own)
-	suspects, err := withoutNewer(ctx, c, k.atDrop, listed)
-	if err != nil {
-		return false, err
-	}
 
-	// Each look collects the candidates anew, from those of the previous look.
+	// Each look collects the candidates anew, from those of the previous look, which an earlier attempt may have taken.
 	previous := k.candidates
-	k.candidates = map[uint64]bool{}
 	if previous == nil {
 		k.firstLook = time.Now()
+		if previous, err = k.recallDoubts(ctx, c); err != nil {
+			return false, err
+		}
 	}
+	k.candidates = map[uint64]bool{}
 
 	// The list itself decides about all sessions but the busy ones.
-	busy, overdue, wait, err := k.triage(ctx, c, own, suspects, previous)
+	busy, overdue, wait, err := k.triage(ctx, c, own, listed, previous)
 	if err != nil {
 		return false, err
 	}
@@ -151,14 +148,17 @@ func (k *sessionKiller) look(ctx context.Context, c *sql.Conn) (wait bool, err e
 	// The unknown ones are left to watch, so sweep does not wait for them.
 	k.at.watched.note(time.Now(), listed, unknown)
 	k.keepUnattributed(unknown, previous)
-	return wait || len(users) > 0, nil
+	if k.left != nil && k.run == "" {
+		k.run, err = currentRun(ctx, c)
+	}
+	return wait || len(users) > 0, err
 }
 
 // triage deals with the sessions that are idle, killed already or logging in. It returns the busy ones that need attribution, and those
 // whose time to log in is up. wait is as in look. previous has the candidates of the previous look.
-func (k *sessionKiller) triage(ctx context.Context, c *sql.Conn, own process, suspects []process,
+func (k *sessionKiller) triage(ctx context.Context, c *sql.Conn, own process, listed []process,
 	previous map[uint64]bool) (busy, overdue []process, wait bool, err error) {
-	for _, p := range suspects {
+	for _, p := range listed {
 		showsUser := p.user == k.name
 		belongsToUser := k.killed[p.id] || (showsUser && p.idle())
 		ruledOutEarlier := !showsUser && !stillCandidate(previous, p)
@@ -219,7 +219,7 @@ func (k *sessionKiller) kill(ctx context.Context, c *sql.Conn, p process) error 
 // leftoversPerQuery limits the number of users that endLeftovers looks up at once.
 const leftoversPerQuery = 1000
 
-// endLeftovers kills the sessions of the cluster's dropped logins, which were inside a stored program during their revocation. They
+// endLeftovers kills the sessions of the cluster's dropped logins, which no lease waits for, as after a revocation by force. They
 // are not this user's, so a failure is left to the next revocation.
 func (k *sessionKiller) endLeftovers(ctx context.Context, c *sql.Conn) {
 	if k.mark == "" {

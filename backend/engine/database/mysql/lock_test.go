@@ -176,8 +176,8 @@ func unkillableLogin(f fixture) {
 	f.must(err)
 
 	err = server.Drop(f.call(), &dialect.Login{Name: "slow"})
-	if left, ok := errors.AsType[*dialect.Unattributed](err); !ok || !strings.Contains(left.Text, "still logging in") {
-		f.Errorf("got %v, want a warning about the connection", err)
+	if wait, ok := errors.AsType[*dialect.WaitError](err); !ok || !strings.Contains(wait.Error(), "still logging in") {
+		f.Errorf("got %v, want a wait for the connection", err)
 	}
 	f.wantUser("slow", false)
 }

@@ -2,7 +2,7 @@
 //
 // These servers have no transactions for users and grants, and logins do not expire. A change of one login holds a named lock if the server
 // has such locks, and the next attempt completes an unfinished change. A login that is the DEFINER of something stays, locked (see
-// keep.go). A busy session that cannot be attributed to a user is not killed, and is reported (see killer.go).
+// keep.go). A busy session that cannot be attributed to a user is not killed, and a drop waits for it (see killer.go).
 package mysql
 
 import (
@@ -35,7 +35,6 @@ var (
 	_ dialect.RoleAdviser     = Dialect{}
 	_ dialect.AccountAdviser  = (*server)(nil)
 	_ dialect.Disabler        = (*server)(nil)
-	_ dialect.SessionTracker  = (*server)(nil)
 )
 
 // Traits implements dialect.Dialect. It has MySQL's limit for names; MariaDB allows longer ones.

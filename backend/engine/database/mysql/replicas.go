@@ -43,10 +43,8 @@ func (s *server) awaitReplicas(ctx context.Context, l *dialect.Login) error {
 		return nil
 	}
 
-	reachedQuery, err := s.reachedQuery(ctx)
-	if err != nil {
-		return err
-	}
+	// If the position cannot be read, the login is closed at the primary all the same. The visit of the replicas then reports the error.
+	reachedQuery, _ := s.reachedQuery(ctx)
 	hasPositions := reachedQuery != ""
 	if hasPositions {
 		return nil
@@ -61,7 +59,7 @@ func (s *server) awaitReplicas(ctx context.Context, l *dialect.Login) error {
 		return nil
 	}
 
-	_, err = s.endSessionsAtReplicas(ctx, l, knowsUser)
+	_, err := s.endSessionsAtReplicas(ctx, l, knowsUser, keepNoDoubts)
 	if err == nil {
 		return nil
 	}
@@ -70,17 +68,15 @@ func (s *server) awaitReplicas(ctx context.Context, l *dialect.Login) error {
 	if !login.locked {
 		err = fmt.Errorf("it can still log in, because the server cannot lock accounts: %w", err)
 	}
-	return errors.Join(login.sweepErr, err)
-}
-
-// endReplicaSessions ends the sessions of a locked or dropped user at the replicas.
-func (s *server) endReplicaSessions(ctx context.Context, l *dialect.Login) (*unattributed, error) {
-	return s.endSessionsAtReplicas(ctx, l, isGoneOrKept)
+	left, watchErr := login.sessions.watch(ctx)
+	return errors.Join(login.sweepErr, watchErr, err, left.asWait())
 }
 
 // endSessionsAtReplicas ends a user's sessions at each replica, again and again until the replica has learned that the user is closed.
-// Without positions (GTIDs), the closedCheck decides that. It returns the sessions that could not be attributed.
-func (s *server) endSessionsAtReplicas(ctx context.Context, l *dialect.Login, otherwise closedCheck) (*unattributed, error) {
+// Without positions (GTIDs), the closedCheck decides that. It returns the sessions that could not be attributed. afterWatch is called
+// for each replica at which the work is done.
+func (s *server) endSessionsAtReplicas(ctx context.Context, l *dialect.Login, otherwise closedCheck,
+	afterWatch func(*sessionKiller)) (*unattributed, error) {
 	if len(s.replicas) == 0 {
 		return nil, nil
 	}
@@ -99,12 +95,17 @@ func (s *server) endSessionsAtReplicas(ctx context.Context, l *dialect.Login, ot
 		}
 
 		leftHere, err := sessions.watch(ctx)
+		if err != nil {
+			return false, err
+		}
+		afterWatch(sessions)
+
 		if leftHere != nil {
 			leftHere.setReplica(r.Addr)
 		}
 		i := slices.Index(s.replicas, r)
 		left[i] = leftHere
-		return true, err
+		return true, nil
 	})
 	return combine(left...), err
 }
@@ -210,9 +211,12 @@ const (
 		"AND @@server_id <> %s"
 )
 
-// gtidIntervals matches the intervals of one source in a set of MySQL's GTIDs, and its newest transaction. Only that is waited for: a
-// replica that was started from a file position never gets the first ones.
-var gtidIntervals = regexp.MustCompile(`:(?:\d+[:-])*(\d+)`)
+// gtidStarts matches the beginning of each interval in a set of MySQL's GTIDs.
+var gtidStarts = regexp.MustCompile(`:\d+-`)
+
+// newestGTIDs reduces each interval of a set to its last transaction, because a replica that was started from a file position never gets
+// the first ones. Any interval may have the newest: in Group Replication, each member takes its numbers from a block of its own.
+func newestGTIDs(set string) string { return gtidStarts.ReplaceAllString(set, ":") }
 
 // reachedQuery returns a query for whether a replica has all that the primary has now; "" if the primary has no GTIDs. It selects no
 // row at a replica that does not follow them.
@@ -232,7 +236,7 @@ func (s *server) reachedQuery(ctx context.Context) (string, error) {
 	if hasCode(err, errNoVariable) {
 		format = mysqlReached
 		err = c.QueryRowContext(ctx, mysqlPosition).Scan(&primaryID, &position)
-		position.String = gtidIntervals.ReplaceAllString(position.String, ":$1")
+		position.String = newestGTIDs(position.String)
 	}
 
 	// One that does not know MySQL's variables or function either has no GTIDs.

@@ -13,8 +13,31 @@ import (
 	"github.com/leasehold/leasehold/internal/sleep"
 )
 
-// killProcedures are the procedures of managed servers that allow no account to KILL: Amazon's and Azure's.
-var killProcedures = []string{"mysql.rds_kill", "mysql.az_kill"}
+// managedServer is a kind of server that allows no account to KILL the sessions of others.
+type managedServer struct {
+	administrator string // the provider's own user, by which the server is recognized
+	killProcedure string
+}
+
+// managedServers are Amazon's and Azure's.
+var managedServers = []managedServer{
+	{administrator: "rdsadmin", killProcedure: "mysql.rds_kill"},
+	{administrator: "azure_superuser", killProcedure: "mysql.az_kill"},
+}
+
+// killGrant returns the grant, without its grantee, that lets an account end sessions at this server.
+func killGrant(ctx context.Context, c *sql.Conn) string {
+	for _, managed := range managedServers {
+		if hosts, _ := readHosts(ctx, c, managed.administrator); len(hosts) > 0 {
+			return "EXECUTE ON PROCEDURE " + managed.killProcedure
+		}
+	}
+
+	if stateOf(c).mariadb {
+		return "CONNECTION ADMIN ON *.*"
+	}
+	return "CONNECTION_ADMIN ON *.*"
+}
 
 // kill ends a session. A session that has already ended is success.
 func kill(ctx context.Context, c *sql.Conn, session uint64) error {
@@ -25,14 +48,14 @@ func kill(ctx context.Context, c *sql.Conn, session uint64) error {
 	}
 
 	// The account may not use KILL. If no procedure works either, the refusal of KILL is the error to report.
-	for _, procedure := range killProcedures {
-		_, callErr := c.ExecContext(ctx, "CALL "+procedure+"("+id+")")
+	for _, managed := range managedServers {
+		_, callErr := c.ExecContext(ctx, "CALL "+managed.killProcedure+"("+id+")")
 		if callErr == nil || hasCode(callErr, errNoSuchThread) {
 			return nil
 		}
 	}
 	return &dialect.OperatorError{Err: fmt.Errorf("its sessions are still open, because the connection's account may not end them: "+
-		"grant it CONNECTION ADMIN (MySQL: CONNECTION_ADMIN, and SYSTEM_USER if the login has it): %w", err)}
+		"grant it %s (and SYSTEM_USER if the login has it): %w", killGrant(ctx, c), err)}
 }
 
 // loginTimeout is how long a drop waits for connections that were open before it and have not logged in yet.
@@ -66,11 +89,8 @@ var errCannotSeeSessions = &dialect.OperatorError{
 
 // EndSessions implements dialect.Accounts.
 func (s *server) EndSessions(ctx context.Context, username string) error {
-	return s.EndSessionsOf(ctx, &dialect.Login{Name: username})
-}
+	l := &dialect.Login{Name: username}
 
-// EndSessionsOf ends the sessions of a user that was dropped, or whose password was changed.
-func (s *server) EndSessionsOf(ctx context.Context, l *dialect.Login) error {
 	// A connection that has not logged in yet may be a slow client of the current account, so at the primary it gets as long as
 	// servers give it.
 	sessions := s.newSessionKiller(l, dialect.ConnectTimeout)
@@ -78,12 +98,15 @@ func (s *server) EndSessionsOf(ctx context.Context, l *dialect.Login) error {
 		return err
 	}
 
-	atReplica, replicaErr := s.endSessionsAtReplicas(ctx, l, s.hasPrimarysPassword)
-	atPrimary, watchErr := sessions.watch(ctx)
-	if err := errors.Join(replicaErr, watchErr); err != nil {
+	var atReplica *unattributed
+	var replicaErr error
+	atPrimary, watchErr := sessions.watchDuring(ctx, func() {
+		atReplica, replicaErr = s.endSessionsAtReplicas(ctx, l, s.hasPrimarysPassword, keepNoDoubts)
+	})
+	if err := errors.Join(watchErr, replicaErr); err != nil {
 		return err
 	}
-	return combine(atPrimary, atReplica).asError()
+	return combine(atPrimary, atReplica).asWarning()
 }
 
 // instance is the primary or a replica, with what the drops there have learned.
@@ -91,6 +114,9 @@ type instance struct {
 	db       *sql.DB
 	definers atomic.Pointer[definerScan] // the last scan that can be used again
 	watched  watchlist
+	doubts   doubts
+
+	transactions atomic.Pointer[transactionScan] // the last one
 
 	// pooled has the IDs of the pool's own sessions, each in the slot of its remainder. Concurrent drops see each other as busy, and
 	// need not attribute these sessions.

@@ -40,8 +40,6 @@ type unattributed struct {
 	inProgram bool
 	// loggingIn means that it is a connection that has not logged in yet, and that could not be killed.
 	loggingIn bool
-	// atDrop has the sessions that the primary had when the login was dropped.
-	atDrop dialect.OlderSessions
 	// others are the further sessions that are left, at any server. They have no others of their own.
 	others []unattributed
 }
@@ -50,7 +48,7 @@ func (u *unattributed) text() string {
 	if u.loggingIn {
 		return fmt.Sprintf("a session may still be open: the user of session %d%s is unknown, because it is still logging in, "+
 			"and it could not be ended. If it is the revoked user's, run KILL %[1]d. %[3]sTo avoid this, "+
-			"grant the connection's account CONNECTION ADMIN (MySQL: CONNECTION_ADMIN)", u.id, u.where(), u.aboutOthers())
+			"grant the connection's account what leasehold database check names", u.id, u.where(), u.aboutOthers())
 	}
 	return fmt.Sprintf("a session may still be open: the user of session %d%s is unknown, because it may be inside a stored program. "+
 		"If it is the revoked user's, run KILL %[1]d. %[3]sTo avoid this, set performance_schema=ON, "+
@@ -129,12 +127,32 @@ func combine(list ...*unattributed) *unattributed {
 	return &first
 }
 
-// asError returns u as a *dialect.Unattributed, or nil if u is nil.
-func (u *unattributed) asError() error {
+// asWait returns the error of a drop that has to wait for the sessions, or nil if u is nil. A lease keeps only its first 240 characters.
+func (u *unattributed) asWait() error {
 	if u == nil {
 		return nil
 	}
-	return &dialect.Unattributed{Text: u.text(), Minor: !u.inProgram, AtDrop: u.atDrop}
+
+	which := fmt.Sprintf("session %d%s", u.id, u.where())
+	if len(u.others) > 0 {
+		which += fmt.Sprintf(" (and %d more)", len(u.others))
+	}
+	why := "is busy, and may be its own (performance_schema.threads would tell)"
+	if u.loggingIn {
+		why = "is still logging in, and the connection's account may not end it"
+	}
+
+	text := "it is disabled, but its sessions may not all be ended yet: " + which + " " + why
+	return &dialect.WaitError{Err: &dialect.Unattributed{Text: text}}
+}
+
+// asWarning returns the result of ending a static account's sessions, or nil if u is nil. That cannot wait as a drop does: the account
+// stays in use, so each further attempt would end the sessions that have the new password.
+func (u *unattributed) asWarning() error {
+	if u == nil {
+		return nil
+	}
+	return &dialect.Unattributed{Text: u.text(), Minor: !u.inProgram}
 }
 
 // watch follows the sessions that sweep could not attribute, and kills those that turn out to be the user's. It returns those that are
@@ -170,24 +188,14 @@ func (k *sessionKiller) watch(ctx context.Context) (*unattributed, error) {
 	return k.left, nil
 }
 
-// sessionsAtDrop returns the server's sessions up to now, or the zero value after a failure.
-func (k *sessionKiller) sessionsAtDrop(ctx context.Context) dialect.OlderSessions {
-	c, err := k.at.db.Conn(ctx)
-	if err != nil {
-		return dialect.OlderSessions{}
-	}
-	defer c.Close()
+// watchDuring is watch, while the work at the replicas runs beside it. So a replica that hangs delays nothing at the primary, and a long
+// call there nothing at the replicas.
+func (k *sessionKiller) watchDuring(ctx context.Context, atReplicas func()) (*unattributed, error) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
 
-	soFar, err := sessionsSoFar(ctx, c)
-	if err != nil {
-		return dialect.OlderSessions{}
-	}
-
-	// This connection may be older than the grant of PROCESS, and then does not see the candidates.
-	for id := range k.candidates {
-		soFar.LastID = max(soFar.LastID, id)
-	}
-	return soFar
+	wg.Go(atReplicas)
+	return k.watch(ctx)
 }
 
 // watchlist has the unattributed sessions of a server, so that one long call delays the revocations once, and not once each.

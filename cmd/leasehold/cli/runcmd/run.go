@@ -100,7 +100,8 @@ ten seconds, or within wait=DURATION. So a service needs a supervisor that start
 If "run" or a signal has ended the command, the processes that it has started get SIGTERM then, and
 SIGKILL after the same -kill-after; a restart waits until they are gone. If the command succeeded
 but the lease could not be revoked, the exit code is 2; the lease then expires by itself. If a
-database user is disabled and its revocation only waits for a replica, "run" warns instead.`
+database user is disabled and its revocation only waits for a replica or for a session inside a
+stored program, "run" warns instead.`
 
 // RunCommand returns "run".
 func RunCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter, auth *login.Authenticator) *cobra.Command {

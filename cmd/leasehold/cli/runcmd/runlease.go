@@ -268,8 +268,8 @@ func (r *runner) release() bool {
 			"otherwise it ends when it expires."})
 }
 
-// stopKeeper stops the Keeper, and returns what it could not revoke. A revocation that only waits for a replica gets a warning instead: the
-// user is disabled, and the cluster goes on trying, so a job that has succeeded should not look as if it had to be run again.
+// stopKeeper stops the Keeper, and returns what it could not revoke. A revocation that only waits for a replica or a session gets a warning
+// instead: the user is disabled, and the cluster goes on trying, so a job that has succeeded should not look as if it had to be run again.
 func (r *runner) stopKeeper() error {
 	err := r.keeper.Stop()
 	pending := onlyReplicaPending(err)
@@ -277,12 +277,12 @@ func (r *runner) stopKeeper() error {
 		return err
 	}
 
-	fmt.Fprintf(r.out.Stderr, "%s The database user is disabled at the primary, but not dropped yet, and may still work at a replica. "+
+	fmt.Fprintf(r.out.Stderr, "%s The database user is disabled at the primary, but may still have a session, or work at a replica. "+
 		"The cluster keeps trying to revoke %s: %s\n", r.out.Paint(r.out.Stderr, kit.Yellow, "WARNING!"), r.name(), kit.ForPeople(pending.Reason()))
 	return nil
 }
 
-// onlyReplicaPending returns the server's error if all that err reports is a revocation that waits for a replica, and otherwise nil.
+// onlyReplicaPending returns the server's error if all that err reports is a revocation with that subcode, and otherwise nil.
 func onlyReplicaPending(err error) *client.Error {
 	// Stop joins the errors of the lease and of the tokens. errors.As would find the first, and overlook the others.
 	switch e := err.(type) {
