@@ -16,11 +16,15 @@ func TestALeaseWaitsOnlyForSessionsThatMayBeItsOwn(t *testing.T) {
 	srv.Exec(t, "CREATE TABLE test.orders (n int) ENGINE = InnoDB", "INSERT INTO test.orders VALUES (1)",
 		"CREATE DEFINER = dba PROCEDURE test.report() SELECT n + "+atGate+" INTO @n FROM test.orders")
 
-	for name, test := range map[string]func(*testing.T, *programs){
-		"a call that uses a table tells its user": callThatUsesATableTellsItsUser,
-		"later calls do not prolong the wait":     laterCallsDoNotProlongTheWait,
-		"a user that is back is searched anew":    userThatIsBackIsSearchedAnew,
-	} {
+	tests := map[string]func(*testing.T, *programs){
+		"later calls do not prolong the wait":  laterCallsDoNotProlongTheWait,
+		"a user that is back is searched anew": userThatIsBackIsSearchedAnew,
+	}
+	if !dbtest.IsMySQL() { // its status lacks transactions that only read
+		tests["a call that uses a table tells its user"] = callThatUsesATableTellsItsUser
+	}
+
+	for name, test := range tests {
 		t.Run(name, func(t *testing.T) { test(t, onPrograms(t, srv)) })
 	}
 }

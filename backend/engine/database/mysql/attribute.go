@@ -15,7 +15,7 @@ import (
 //   - performance_schema has the user who logged in, if it is on and the account may read it.
 //   - A scan of the definers tells whether the user in the list may be a definer, or must be the client (see definers.go).
 //   - A session that began before the login was created is not the login's.
-//   - InnoDB's status has the user who logged in, for a session that has a transaction (see transactions.go).
+//   - In MariaDB, InnoDB's status has the user who logged in, for a session that has a transaction (see transactions.go).
 
 // attribute returns the busy processes that are the user's, and those that may be. own is the caller's session.
 func (k *sessionKiller) attribute(ctx context.Context, c *sql.Conn, own process, busy []process) (users, unknown []process, err error) {

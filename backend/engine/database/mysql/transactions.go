@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// InnoDB's status has a line for each session with a transaction, which a running query of a table has too. Unlike the process list, that
-// line names the user who logged in, also inside a stored program. Reading it takes only the privilege PROCESS.
+// In MariaDB, InnoDB's status has a line for each session with a transaction, which a running query of a table has too. Unlike the process
+// list, that line names the user who logged in, also inside a stored program. Reading it takes only the privilege PROCESS.
 
 // transactionScan is what InnoDB's status said about the sessions at one moment.
 type transactionScan struct {
@@ -36,6 +36,10 @@ func (s *transactionScan) attribute(p process, name string) (isUser, known bool)
 
 // scanTransactions returns a recent scan. It has no sessions if the server refuses the queries.
 func (in *instance) scanTransactions(ctx context.Context, c *sql.Conn) (*transactionScan, error) {
+	// MySQL leaves out the transactions that only read, so an imitated line could not be told from a real one (see parseClients).
+	if !stateOf(c).mariadb {
+		return &transactionScan{}, nil
+	}
 	if last := in.transactions.Load(); last != nil && time.Since(last.at) < transactionScanReuse {
 		return last, nil
 	}
@@ -63,7 +67,7 @@ const (
 )
 
 // clientLine matches the line about a transaction's session. Its groups are the session's ID, and all that follows the first host.
-var clientLine = regexp.MustCompile(`(?m)^(?:MariaDB|MySQL) thread id (\d+), OS thread handle \d+, query id \d+ \S+ (.+)$`)
+var clientLine = regexp.MustCompile(`(?m)^MariaDB thread id (\d+), OS thread handle \d+, query id \d+ \S+ (.+)$`)
 
 // parseClients returns transactionScan.clients for a status. open has the IDs of the sessions that have a transaction.
 //

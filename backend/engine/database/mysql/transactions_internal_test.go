@@ -22,7 +22,6 @@ func TestTheUserOfATransaction(t *testing.T) {
 		"an address":                        {status("", own), true, true},
 		"a host and its address":            {status("", line("7", "web ::1 app")), true, true},
 		"the socket":                        {status("", line("7", "localhost app Updating")), true, true},
-		"MySQL":                             {status("", strings.Replace(own, "MariaDB", "MySQL", 1)), true, true},
 		"another user":                      {status("", other), false, true},
 		"a user with a longer name":         {status("", line("7", "10.0.0.1 app2")), false, true},
 		"a host with the user's name":       {status("", line("7", "app 10.0.0.1 visitor")), false, true},
