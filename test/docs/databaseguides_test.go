@@ -138,7 +138,7 @@ func TestRoleDoesNotWorkGuide(t *testing.T) {
 	admin("GRANT CONNECT ON DATABASE app TO PUBLIC")
 
 	writeRole(`CREATE ROLE "{{name}}" PASSWORD '{{password}}'`)
-	sh.wantExplained(page, asUserOf("reports", "SELECT"), "is not permitted to log in")
+	sh.wantExplained(page, issue, "add LOGIN to CREATE ROLE")
 	writeRole(`CREATE ROLE "{{name}}" LOGIN`)
 	sh.wantExplained(page, asUserOf("reports", "SELECT"), "password authentication failed")
 	writeRole(create + `; GRANT SELECT ON sales.totals TO "{{name}}"`)

@@ -40,13 +40,6 @@ func (r *role) scripts(d dialect.Dialect) map[dialect.Purpose]dialect.Script {
 	return scripts
 }
 
-// statementAdvice returns the warnings about the statements of a static role that is being written.
-func (r *staticRole) statementAdvice(c *connection) []string {
-	// checkFor has already refused faulty statements.
-	script, _ := c.dialect().Parse(dialect.ForStatic, r.Statements)
-	return roleAdvice(c.dialect(), dialect.Role{Scripts: map[dialect.Purpose]dialect.Script{dialect.ForStatic: script}})
-}
-
 func roleAdvice(d dialect.Dialect, role dialect.Role) []string {
 	if adviser, ok := d.(dialect.RoleAdviser); ok {
 		return adviser.RoleAdvice(role)

@@ -61,6 +61,9 @@ func (b *Backend) tryWriteStaticRole(ctx context.Context, req *backend.Request, 
 	if err := s.checkSettings(ctx, c, &before, guard); err != nil {
 		return nil, err
 	}
+	if err := r.checkStatements(c); err != nil {
+		return nil, err
+	}
 	if err := b.checkAccounts(ctx, s, c, &before); err != nil {
 		return nil, err
 	}
@@ -74,7 +77,6 @@ func (b *Backend) tryWriteStaticRole(ctx context.Context, req *backend.Request, 
 		s.advise("an overlap of less than 2 minutes is too short for clients that pause between retries")
 	}
 	s.advise(pauseAdvice, r.lockOutAdvice(&before, req.Now))
-	s.advise(r.statementAdvice(c)...)
 
 	// Clients of a new role are taken to use its first account so far. With two, the first rotation therefore goes to the second one.
 	if !before.isStored() {

@@ -5,6 +5,7 @@ package database_test
 import (
 	"testing"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -68,4 +69,7 @@ func TestAStoredStaticRoleThatWritesToATableRotatesAndIsADefect(t *testing.T) {
 
 	wantValue(t, m.srv.DB(t), "TABLE rotations", "reports")
 	m.wantDefects("static-roles/reports")
+
+	_, err := m.do(backend.Write, "static-roles/reports", fields{"rotation_period": "2h"})
+	wantError(t, err, lease.Invalid, "rotation_statements write to a table")
 }
