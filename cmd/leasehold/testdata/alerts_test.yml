@@ -323,7 +323,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "A database may have lost changes in a restart, a failover or a restore"
-              description: 'Revoked database users may work again, or valid passwords may be refused. Leasehold repairs nothing by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.'
+              description: 'Revoked database users may work again, or valid passwords may be refused. Leasehold does not repair this by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.'
       - eval_time: 7m
         alertname: LeaseholdDatabaseDiffers
         exp_alerts: []
@@ -340,11 +340,11 @@ tests:
           - exp_labels: {job: "leasehold", mount: "db/", kind: "ended_login", severity: "page"}
             exp_annotations:
               summary: "At db/, the database user of an ended lease works"
-              description: 'Leasehold repairs nothing by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.'
+              description: 'Leasehold does not repair this by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.'
           - exp_labels: {job: "leasehold", mount: "shop/db/", kind: "refused_password", severity: "page"}
             exp_annotations:
               summary: "At shop/db/, the database refuses a static password"
-              description: 'Leasehold repairs nothing by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.'
+              description: 'Leasehold does not repair this by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.'
       - eval_time: 6m
         alertname: LeaseholdDatabaseAccessWrong
         exp_alerts: []

@@ -123,14 +123,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A database may have lost changes in a restart, a failover or a restore
-          description: Revoked database users may work again, or valid passwords may be refused. Leasehold repairs nothing by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.
+          description: Revoked database users may work again, or valid passwords may be refused. Leasehold does not repair this by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.
       - alert: LeaseholdDatabaseAccessWrong # what is known among those differences, and lasts until a person acts
         expr: max by (job, mount, kind) (leasehold_mount_differs) == 1
         for: 1m
         labels: {severity: page}
         annotations:
           summary: 'At {{ $labels.mount }}, {{ if eq $labels.kind "ended_login" }}the database user of an ended lease works{{ else }}the database refuses a static password{{ end }}'
-          description: Leasehold repairs nothing by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.
+          description: Leasehold does not repair this by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.
       - alert: LeaseholdBackendDown
         expr: max by (job, mount) (leasehold_backend_up) == 0
         for: 5m
