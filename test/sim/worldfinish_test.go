@@ -220,17 +220,9 @@ func (a *actor) expectPassword(m *mount, s judge.Static) {
 	})
 }
 
-// expectRootRotation reports whether rotate-root has succeeded. The judge decides whether a mount may have reached a limit of rotations.
+// expectRootRotation reports whether rotate-root has succeeded.
 func (a *actor) expectRootRotation(m *mount) bool {
-	var r reply
-	done := a.persist("rotate the root at "+m.Name, func() bool {
-		if r = a.rotateRoot(m); r.ok() || !strings.Contains(r.err.Error(), "another rotation would forget a password") {
-			return r.ok()
-		}
-		a.record(func(h *judge.History) { h.RootLimits = append(h.RootLimits, judge.Event{Call: r.Call, Mount: m.Name}) })
-		return true
-	})
-	return done && r.ok()
+	return a.persist("rotate the root at "+m.Name, func() bool { return a.rotateRoot(m).ok() })
 }
 
 // expectOneNewPassword checks accounts after a rotation that leaves no older password, also none that was never shown.

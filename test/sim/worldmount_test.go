@@ -49,9 +49,6 @@ func (w *world) newMount(i int, rng *rand.Rand) (*mount, error) {
 	}
 
 	m.Nodes, m.Repairs, m.IsOwn = m.model.Nodes(), m.repairs, m.model.IsOwnAccount
-	if redis, is := m.model.(redisModel); is {
-		m.UnsavedBehindSentinel = len(redis.Hosts()) > len(m.Nodes) && redis.persistence == "none"
-	}
 
 	for _, name := range bystanders {
 		m.Bystanders = append(m.Bystanders, m.model.Bystander(name, firstPassword)...)

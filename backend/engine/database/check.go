@@ -87,7 +87,7 @@ func usersOf(req *backend.Request, connection string) (logins, accounts []string
 			switch k, err := decodeLeaseData(internal); {
 			case err != nil || k.Connection != connection:
 			// A function may revoke rights that the account itself cannot, so such a login gets only the check of an account.
-			case slices.ContainsFunc(k.Revocation, callsFunction.MatchString):
+			case slices.ContainsFunc(decoded(k.Revocation), callsFunction.MatchString):
 				accounts = append(accounts, name)
 
 			default:

@@ -175,6 +175,9 @@ func (c *connection) check(in *field.Reader) error {
 		in.Failf("username_template: %s", err)
 	}
 
+	if err := checkComments(d, dialect.ForRootRotation, c.Rotation); err != nil {
+		return err
+	}
 	if _, err := d.Parse(dialect.ForRootRotation, c.Rotation); err != nil {
 		in.Failf("root_rotation_statements: %s", err)
 	}

@@ -29,7 +29,7 @@ func (b *Backend) connectionDefects(store backend.Store) (found []backend.Defect
 			})
 		}
 	}
-	return found
+	return append(found, b.textDefects(store)...)
 }
 
 // unsafeStatements is the Defect.What of a role or a static role that checkStatements refuses.

@@ -114,7 +114,7 @@ func (b *Backend) writeRole(ctx context.Context, req *backend.Request, name stri
 		if err != nil {
 			return err
 		}
-		ofCreation, err := r.validate(in, candidates)
+		ofCreation, err := r.validate(candidates)
 		if err != nil {
 			return err
 		}

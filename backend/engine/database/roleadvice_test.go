@@ -85,7 +85,7 @@ func TestARoleIsWarnedOfWhatBecomesOfItsObjects(t *testing.T) {
 		{name: "privileges on tables", grants: `; GRANT ALL ON ALL TABLES IN SCHEMA public TO "{{name}}"`},
 		{name: "CREATE for the group", grants: `; GRANT CREATE ON SCHEMA public TO app_owner; GRANT app_owner TO "{{name}}"`},
 		{name: "no attributes", grants: "NOCREATEDB NOSUPERUSER"},
-		{name: "a grant in a comment", grants: "-- " + directGrants},
+		{name: "a grant in a comment", grants: "/* " + directGrants + " */"},
 		{name: "SET ROLE for one database", grants: directGrants + inOneDatabase},
 
 		{name: "direct", grants: directGrants, cause: mayStay},
@@ -93,7 +93,7 @@ func TestARoleIsWarnedOfWhatBecomesOfItsObjects(t *testing.T) {
 		{name: "direct, with an owner", grants: directGrants, owner: "app_owner", cause: mayStay},
 		{name: "direct, back to the group", grants: "IN ROLE app_rw" + directGrants, revocation: reassignsTo("app_rw"), cause: mayStay},
 		{name: "direct, back to the account", grants: directGrants, revocation: reassignsTo("keeper"), cause: mayStay},
-		{name: "direct, with SET ROLE in a comment", grants: directGrants + "\n-- " + actsAsGroup, cause: mayStay},
+		{name: "direct, with SET ROLE in a comment", grants: directGrants + "\n/* " + actsAsGroup + " */", cause: mayStay},
 		{name: "direct, in a block", grants: "; DO $$ BEGIN EXECUTE format('GRANT ALL ON SCHEMA s TO %I', u); END $$", cause: mayStay},
 		{name: "a schema of its own", grants: `; CREATE SCHEMA AUTHORIZATION "{{name}}"`, cause: mayStay},
 		{name: "CREATEDB", grants: "CREATEDB", cause: mayStay},

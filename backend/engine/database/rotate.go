@@ -64,11 +64,6 @@ func (c *connection) readSchedule(ctx context.Context, req *backend.Request, in 
 	if err == nil && c.Schedule.IsSet() && (c.Username == "" || c.Password == "") {
 		err = lease.Errorf(lease.Invalid, "a scheduled rotation needs a username and a password to start from: write them too")
 	}
-
-	// A schedule would soon reach the limit of rotations, if the connection has one.
-	if c.Schedule.IsSet() && !c.Schedule.Paused {
-		advice = append(advice, c.rotationLimitAdvice()...)
-	}
 	return advice, err
 }
 
@@ -127,7 +122,7 @@ func (b *Backend) rotateAccount(ctx context.Context, req *backend.Request, name 
 	if err != nil {
 		return nil, err
 	}
-	return backend.Advised(nil, append(advice, r.own.conn.rotationAdvice()...)), nil
+	return backend.Advised(nil, advice), nil
 }
 
 // newRotation prepares a rotation of a connection as it is stored now. It does not contact the server.
@@ -175,10 +170,10 @@ func (r *rootRotation) run(ctx context.Context, req *backend.Request, ps *pools)
 	if err := r.checkOwnAccount(ctx); err != nil {
 		return nil, false, err
 	}
-	if err := r.checkSavedPasswords(); err != nil {
+
+	if err := r.replaceSavedPasswords(ctx); err != nil {
 		return nil, false, err
 	}
-
 	if err := r.propose(ctx, ps); err != nil {
 		return nil, false, err
 	}

@@ -219,7 +219,7 @@ func (r *staticRole) checkFor(c *connection, cluster string) error {
 	if r.twoPasswords() && c.dialect().Traits().Passwords == dialect.OnePassword {
 		return errOnePassword
 	}
-	if r.twoPasswords() && !dialect.Blank(r.Statements) {
+	if r.twoPasswords() && !dialect.Blank(decoded(r.Statements)) {
 		return lease.Errorf(lease.Invalid, "rotation_statements: an overlap with one account needs the default ones: leave them out")
 	}
 

@@ -68,7 +68,7 @@ func (s *staticRun) chooseAndSend(ctx context.Context, username string, skipOver
 
 	// The role's own statements may keep the old password valid, which planSending has to know.
 	if retainer, ok := s.pool.dialect.(dialect.Retainer); ok {
-		o.statementsRetain = retainer.Retains(r.Statements)
+		o.statementsRetain = retainer.Retains(decoded(r.Statements))
 	}
 	return s.follow(ctx, sending, o)
 }

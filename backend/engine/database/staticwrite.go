@@ -145,6 +145,9 @@ func (s *staticRun) checkSettings(ctx context.Context, c *connection, before *st
 	if err := r.checkFor(c, s.req.Cluster); err != nil {
 		return err
 	}
+	if err := checkComments(c.dialect(), dialect.ForStatic, r.Statements); err != nil {
+		return err
+	}
 	if err := s.checkPolicy(c, before); err != nil {
 		return err
 	}

@@ -1,11 +1,8 @@
 package database
 
 import (
-	"strings"
-
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
-	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -28,18 +25,19 @@ func (c *connection) validate() error {
 	return nil
 }
 
-// validate checks the creation statements of a role that is being written, with each dialect that its connection may have.
-func (r *role) validate(in *field.Reader, candidates []dialect.Dialect) (advice []string, err error) {
-	// A role without statements reads back as an empty list, and clients write that again. So only a text such as "[]" counts as empty on
-	// purpose.
-	text, _ := in.Raw(dialect.ForCreation.Field()).(string)
-	emptyList := strings.TrimSpace(text) != "" && dialect.Blank(r.Creation)
-
+// validate checks the statements of a role that is being written, with each dialect that its connection may have.
+func (r *role) validate(candidates []dialect.Dialect) (advice []string, err error) {
 	for _, d := range candidates {
+		for _, s := range r.statements() {
+			if err := checkComments(d, s.Purpose, *s.texts); err != nil {
+				return nil, err
+			}
+		}
+
 		if v, ok := d.(dialect.Validator); ok {
-			more, err := v.CheckRole(r.Creation, emptyList)
+			more, err := v.CheckRole(r.Creation)
 			if err != nil {
-				return nil, asInvalid(err)
+				return nil, lease.Unsafef("%s", err)
 			}
 			advice = append(advice, more...)
 		}

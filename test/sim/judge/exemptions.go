@@ -115,8 +115,6 @@ var (
 		"internals/reliability.md#commands-that-reach-redis-late")
 	mountReplaced = exemption(Defect, "a lost mount was replaced",
 		"internals/reliability.md#holders-of-a-mount-that-was-lost")
-	rootLimit = exemption(Defect, "no more rotate-root behind Sentinel",
-		"internals/reliability.md#root-rotations-behind-sentinel")
 	lateKill = exemption(Defect, "Redis got a late CLIENT KILL",
 		"internals/reliability.md#commands-that-reach-redis-late")
 	evenRotations = exemption(Defect, "an even number of rotations was lost",

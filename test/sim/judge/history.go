@@ -44,8 +44,6 @@ type Mount struct {
 	Repairs bool                      // Leasehold compares the nodes with its state all the time, as for Redis
 	Statics []Static
 
-	UnsavedBehindSentinel bool // the target is Redis behind Sentinel, and the connection has no persistence
-
 	Bystanders []string // accounts of other people and other clusters
 }
 
@@ -188,8 +186,6 @@ type History struct {
 	Accesses    []Access
 	TokenUses   []TokenUse
 	Holdings    []Holding
-
-	RootLimits []Event // the calls of rotate-root that were refused after healing, because Leasehold would forget a password
 
 	// These are the records of the targets' ledger and gate.
 	Changes []target.Change

@@ -112,7 +112,6 @@ func (j *judge) checkMount(m *Mount) {
 	j.checkDeletedRoles(m)
 	j.checkBystanders(m)
 	j.checkUntouched(m)
-	j.checkRootLimits(m)
 }
 
 // excuse is an exemption, and whether it applies.

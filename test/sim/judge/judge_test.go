@@ -311,10 +311,6 @@ func TestRules(t *testing.T) {
 			r.show(11, 20, "a")
 			r.change(22, "a", "unknown")
 		}, judge.Works},
-		{"rotate-root is refused for good", func(r run, wrong bool) {
-			r.Mounts[0].UnsavedBehindSentinel = !wrong
-			r.RootLimits = []judge.Event{{Call: call(90), Mount: "db"}}
-		}, judge.Healed},
 		{"an expired token is used", func(r run, wrong bool) {
 			r.TokenUses = []judge.TokenUse{{Call: call(choose(wrong, 12, 5)), Token: "t", Created: call(1), TTL: 6 * time.Second}}
 		}, judge.Permitted},

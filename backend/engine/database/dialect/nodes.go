@@ -1,21 +1,21 @@
 package dialect
 
-import "context"
+import (
+	"context"
+
+	"github.com/leasehold/leasehold/internal/dial"
+)
 
 // Distributed is a Dialect whose servers consist of nodes that do not replicate their users, and may forget them at a restart. Its
 // Server must implement Nodes, and its accounts must have ManyPasswords.
 type Distributed interface {
 	// KeepsNodes reports whether c still leads to the nodes to which it led before, although its address may differ.
 	KeepsNodes(before, c *Connection) bool
-	// Persistence says when the nodes of c save their users.
-	Persistence(c *Connection) Persistence
-}
-
-// Persistence says when nodes save their users. A node that restarts has the passwords that it saved last.
-type Persistence struct {
-	Always bool   // they save after each change
-	Also   string // the name of what makes them save at other times, such as "Sentinel"; "" if nothing does
-	Remedy string // tells an operator how to get Always
+	// SavesUsers reports whether the nodes of c save their users after each change.
+	SavesUsers(c *Connection) bool
+	// ReplaceSavedPassword makes password the only one of the account of c, also in the files that its nodes write without being asked by
+	// Leasehold. It does nothing if they write none.
+	ReplaceSavedPassword(ctx context.Context, dialer dial.Dialer, c *Connection, password string) error
 }
 
 // Nodes is the Server of a Distributed dialect. About once a second the engine compares the nodes with its leases and static roles, and

@@ -11,8 +11,8 @@ type Validator interface {
 	// CheckConnection returns an error for a connection that cannot work.
 	CheckConnection(c *Connection) error
 	// CheckRole checks the creation statements of a role that is being written. If its connection does not exist yet, they may be those of
-	// another dialect. emptyList means that the field was sent as a text that has no statements, such as "[]".
-	CheckRole(creation []string, emptyList bool) (advice []string, err error)
+	// another dialect.
+	CheckRole(creation []string) (advice []string, err error)
 	// CheckIssue returns an error if a role must not create logins at c. The engine puts the name of the role before the error's text.
 	CheckIssue(c *Connection, creation []string) error
 	// CheckAccount returns an error if a static role must not have an account at c. It is called at each write of the role, and at a write

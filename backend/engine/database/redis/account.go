@@ -86,6 +86,29 @@ func (d *Deployment) setOnlyPassword(ctx context.Context, user, password string)
 	return true, nil
 }
 
+// ReplaceSavedPassword implements dialect.Distributed. A failover by Sentinel makes the nodes rewrite their configuration, with the users
+// that they have at that moment. So this changes no file that Sentinel leaves alone.
+func (Dialect) ReplaceSavedPassword(ctx context.Context, dialer dial.Dialer, c *dialect.Connection, password string) error {
+	config, err := settingsOf(c).config()
+	if err != nil || config.Topology != Sentinel {
+		return err
+	}
+	config.Dialer = dialer
+
+	nodes := Open(config)
+	defer nodes.Close()
+
+	// A node may have restarted with an older password. The commands share a connection, so no further restart can come between them.
+	set := command{"ACL", "SETUSER", c.Username, "resetpass", "#" + Hash(password)}
+	return nodes.everywhere(ctx, func(m member) error {
+		replies, err := m.do(ctx, set, Rewrite.command())
+		if replies != nil && replies[0].Err() == nil && cannotRewrite(replies[1].Err()) {
+			return nil
+		}
+		return err
+	})
+}
+
 // accountSession is the dialect.Session of Redis. It keeps no connection open: each step connects to the nodes anew, and tries the
 // passwords of the connection and those that the session has used.
 type accountSession struct {

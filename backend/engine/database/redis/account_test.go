@@ -3,14 +3,11 @@
 package redis_test
 
 import (
-	"fmt"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
@@ -78,7 +75,7 @@ func TestANodeThatForgetsRotationsStaysManaged(t *testing.T) {
 	nodes := startNodes(t, 2)
 	m := newMount(t, listed(nodes...))
 	for range 5 { // more than there are candidates
-		wantText(t, m.write("rotate-root/main", nil), "is not saved")
+		m.write("rotate-root/main", nil)
 	}
 	nodes[1].Restart()
 	m.issue().wantAt(true, nodes...)
@@ -97,45 +94,35 @@ func TestBehindSentinelNoPasswordIsForgottenThatANodeMayHaveSaved(t *testing.T) 
 	sentinel, nodes := dbtest.StartSentinel(t, 0)
 	m := newMount(t, bySentinel(sentinel, "127.0.0.0/8"))
 	sharer := m.sibling(listed(nodes...))
-	wantText(t, m.write("rotate-root/main", nil), "at most 4 rotations")
-	nodes[0].Do("CONFIG", "REWRITE") // as at a failover
+	for _, each := range []*mount{m, sharer} {
+		each.write("rotate-root/main", nil)
+		nodes[0].Do("CONFIG", "REWRITE") // as at a failover
+		for range 6 {                    // more than there are candidates
+			each.write("rotate-root/main", nil)
+		}
+
+		m.write("config/main", params{"password": dbtest.RedisPassword, "verify_connection": false}) // as Terraform does
+		nodes[0].Restart()
+		m.issue().wantAt(true, nodes...)
+		sharer.issue().wantAt(true, nodes...)
+	}
+}
+
+func TestBehindSentinelARotationNamesTheRightThatItLacks(t *testing.T) {
+	t.Parallel()
+	sentinel, nodes := dbtest.StartSentinel(t, 0)
+	nodes[0].Do("ACL", "SETUSER", dbtest.RedisUser, "-config|rewrite")
+	m := newMount(t, bySentinel(sentinel, "127.0.0.0/8"))
+	m.write("rotate-root/main", nil)
+	nodes[0].Do("CONFIG", "REWRITE")
 	for range 3 {
 		m.write("rotate-root/main", nil)
 	}
-	for _, each := range []*mount{m, sharer} {
-		_, err := each.try("rotate-root/main", nil)
-		wantText(t, err, "set persistence to rewrite or aclfile")
-		if lease.CodeOf(err) != lease.Invalid {
-			t.Errorf("got %v, want a refusal", err)
-		}
-	}
-	m.write("config/main", params{"password": dbtest.RedisPassword, "verify_connection": false}) // as Terraform does
+
+	_, err := m.try("rotate-root/main", nil)
+	wantText(t, err, "lacks the rule +config|rewrite")
 	nodes[0].Restart()
 	m.issue().wantAt(true, nodes...)
-
-	m.write("config/main", params{"persistence": "rewrite"})
-	for range 5 {
-		m.write("rotate-root/main", nil)
-	}
-	nodes[0].Restart()
-	m.issue().wantAt(true, nodes...)
-}
-
-func TestARefusedScheduledRotationIsAProblem(t *testing.T) {
-	t.Parallel()
-	sentinel, _ := dbtest.StartSentinel(t, 0)
-	m := newMount(t, bySentinel(sentinel, "127.0.0.0/8"))
-	for range 4 {
-		m.write("rotate-root/main", nil)
-	}
-	wantText(t, m.write("config/main", params{"rotation_period": "1h"}), "at most 4 rotations")
-	m.Clock.Advance(time.Hour)
-	done := make(chan error)
-	go func() { done <- m.Periodic.Run(t.Context()) }()
-	t.Cleanup(func() { <-done })
-	eventually(t, "the problem names the setting", func() bool {
-		return strings.Contains(fmt.Sprint(m.Periodic.Failing()), "set persistence to rewrite or aclfile")
-	})
 }
 
 func TestTheDefaultUserOfSeveralNodesIsNotRotated(t *testing.T) {

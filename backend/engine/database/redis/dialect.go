@@ -107,14 +107,7 @@ func (Dialect) KeepsNodes(before, c *dialect.Connection) bool {
 	return slices.ContainsFunc(was.Addrs, stays) && (now.Topology != Listed || !slices.ContainsFunc(was.Addrs, dropped))
 }
 
-// Persistence implements dialect.Distributed.
-func (Dialect) Persistence(c *dialect.Connection) dialect.Persistence {
-	s := settingsOf(c)
-	p := dialect.Persistence{Always: s.Persistence.command() != nil, Remedy: "set persistence to rewrite or aclfile"}
-
-	// A failover by Sentinel makes the nodes rewrite their configuration, with the users that they have at that moment.
-	if len(s.Sentinels) > 0 {
-		p.Also = "Sentinel"
-	}
-	return p
+// SavesUsers implements dialect.Distributed.
+func (Dialect) SavesUsers(c *dialect.Connection) bool {
+	return settingsOf(c).Persistence.command() != nil
 }

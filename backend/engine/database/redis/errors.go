@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -69,6 +70,12 @@ func isUnknown(err error) bool { return err != nil && strings.Contains(err.Error
 // lacksACLFile reports whether ACL SAVE has failed because the server has no aclfile.
 func lacksACLFile(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "not configured to use an ACL file")
+}
+
+// cannotRewrite reports whether CONFIG REWRITE has failed because the server has no file that it may replace, whoever asks.
+func cannotRewrite(err error) bool {
+	reasons := []string{"without a config file", "Permission denied", "Read-only file system", "resource busy", "Resource busy"}
+	return err != nil && slices.ContainsFunc(reasons, func(reason string) bool { return strings.Contains(err.Error(), reason) })
 }
 
 // lacksPassword reports whether ACL SETUSER was to remove a password that the user does not have.

@@ -42,7 +42,7 @@ func (Dialect) CheckConnection(c *dialect.Connection) error {
 }
 
 // CheckRole implements dialect.Validator. It refuses a role without rules, and warns of harmful ones.
-func (Dialect) CheckRole(creation []string, _ bool) (advice []string, err error) {
+func (Dialect) CheckRole(creation []string) (advice []string, err error) {
 	// Statements that are no rules may be SQL for a connection that does not exist yet.
 	rules, err := ParseRules(creation)
 	if err == nil && len(rules) == 0 {

@@ -1,0 +1,8 @@
+package mysql
+
+import "github.com/leasehold/leasehold/backend/engine/database/statement"
+
+// CheckComments implements dialect.CommentChecker.
+func (Dialect) CheckComments(text string) error {
+	return statement.CheckComments(statement.MySQL, text)
+}

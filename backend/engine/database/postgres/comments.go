@@ -1,0 +1,8 @@
+package postgres
+
+import "github.com/leasehold/leasehold/backend/engine/database/statement"
+
+// CheckComments implements dialect.CommentChecker.
+func (Dialect) CheckComments(text string) error {
+	return statement.CheckComments(statement.PostgreSQL, text)
+}
