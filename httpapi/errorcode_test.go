@@ -72,7 +72,7 @@ path "sys/quotas/*" { capabilities = ["deny"] }`) // quotas do not hold for thos
 // A subcode is added to an error without changing its status, its code or its message.
 func TestErrorSubcodes(t *testing.T) {
 	const revocationFailed = "failed to revoke entry: resp: (*logical.Response)(nil) err: "
-	replica := lease.ReplicaPrefix + "db2:5432 are not ended yet"
+	replica := lease.SessionsPrefix + "at replica db2:5432 are not ended yet"
 	failing := func(text string) func(*fake.Backend, string) {
 		return func(f *fake.Backend, _ string) {
 			f.Inject(fake.Fault{Action: fake.Destroy, Err: backend.Waiting(errors.New(text))})

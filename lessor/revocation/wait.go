@@ -112,7 +112,7 @@ func notComplete(ctx context.Context, what string) *lease.Error {
 // attemptFailed returns the error for a caller that has waited for one lease, whose last attempt has failed.
 func attemptFailed(ending *lease.Ending) *lease.Error {
 	err := &lease.Error{Code: lease.Invalid, ErrorCode: lease.CodeRevocationFailed, Message: failure(ending.Error)}
-	if ending.WaitsForReplica() {
+	if ending.WaitsForSessions() {
 		err.Subcode = lease.SubcodeReplicaPending
 	}
 	return err

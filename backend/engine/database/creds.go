@@ -33,7 +33,7 @@ type leaseData struct {
 	// Policy is the role's password policy.
 	Policy string `json:"password_policy,omitempty"`
 
-	// These help a dialect.SessionTracker to find sessions. A revocation works without them.
+	// These help a dialect to find the login's sessions. A revocation works without them.
 	Mark  string                `json:"mark,omitempty"`          // the cluster's mark
 	Older dialect.OlderSessions `json:"older_sessions,omitzero"` // the server's sessions from before the login existed
 }

@@ -93,10 +93,10 @@ func refusesConnection(class dialect.ErrorClass, err error) bool {
 func (c *connection) destroyError(err error) error {
 	doing, class := "end the login", c.dialect().Classify(err)
 
-	// The remedy comes before the server's error, because a lease keeps only the beginning of the text. A wait for replicas names its
+	// The remedy comes before the server's error, because a lease keeps only the beginning of the text. A wait for sessions names its
 	// remedy itself, and is recognized by how it begins.
-	onlyReplicas := strings.HasPrefix(doing+": "+err.Error(), lease.ReplicaPrefix)
-	if class.Remedy != "" && !onlyReplicas && !errors.As(err, new(*dialect.OperatorError)) {
+	onlySessions := strings.HasPrefix(doing+": "+err.Error(), lease.SessionsPrefix)
+	if class.Remedy != "" && !onlySessions && !errors.As(err, new(*dialect.OperatorError)) {
 		doing += ": " + class.Remedy
 	}
 

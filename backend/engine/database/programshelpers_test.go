@@ -129,6 +129,9 @@ func (l *login) wantDropToWait(t *testing.T, texts ...string) {
 	if !backend.IsWaiting(err) || !backend.IsUrgent(err) {
 		t.Fatalf("got %v, want an error that waits, and is retried soon", err)
 	}
+	if ending := (lease.Ending{Error: lease.CauseText(err)}); !ending.WaitsForSessions() {
+		t.Errorf("got %q, want an error with which \"leasehold run\" only warns", ending.Error)
+	}
 	for _, text := range append(texts, "performance_schema.threads would tell") {
 		wantPart(t, lease.CauseText(err), text)
 	}

@@ -18,7 +18,7 @@ func (l *login) wantOnlyReplica(want bool) {
 	if !backend.IsWaiting(err) {
 		l.t.Fatalf("got %v, want an error that waits", err)
 	}
-	if ending := (lease.Ending{Error: lease.CauseText(err)}); ending.WaitsForReplica() != want {
+	if ending := (lease.Ending{Error: lease.CauseText(err)}); ending.WaitsForSessions() != want {
 		l.t.Errorf("got %q, want it to wait only for a replica: %t", ending.Error, want)
 	}
 }

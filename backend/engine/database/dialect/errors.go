@@ -112,13 +112,11 @@ func (e *ConnectError) Error() string { return e.Err.Error() }
 func (e *ConnectError) Unwrap() error { return e.Err }
 
 // Unattributed is returned as an error if ending a user's sessions has worked, but the server has a session left whose user is not known.
-// The engine counts that as a success, with Text as a warning.
+// For a static role, the engine counts that as a success, with Text as a warning. A drop wraps it in a WaitError.
 type Unattributed struct {
 	Text string
 	// Minor means that nothing suggests that the session is this user's, other than that the server does not tell whose it is.
 	Minor bool
-	// AtDrop describes the sessions that existed when the login was dropped. The engine passes it to SessionTracker.EndSessionsOf.
-	AtDrop OlderSessions
 }
 
 func (u *Unattributed) Error() string { return u.Text }

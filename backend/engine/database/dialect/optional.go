@@ -131,14 +131,7 @@ type ReplicaVisitor interface {
 	StayAtReplicas(ctx context.Context)
 }
 
-// SessionTracker is a Server whose Drop may return *Unattributed. The engine keeps Login.Mark and Login.Older with the lease. If the role
-// has max_holders, it looks for the session again before the next holder gets a login.
-type SessionTracker interface {
-	// EndSessionsOf ends the sessions of a login that was dropped earlier. The error may be *Unattributed.
-	EndSessionsOf(ctx context.Context, l *Login) error
-}
-
-// OlderSessions are the sessions that a server had before a login was created or dropped there. The zero value rules out none.
+// OlderSessions are the sessions that a server had before a login was created there. The zero value rules out none.
 // Leases store it.
 type OlderSessions struct {
 	Server string `json:"server"`  // identifies the server until it restarts

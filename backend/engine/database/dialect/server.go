@@ -30,7 +30,7 @@ type Logins interface {
 	// not exist. With Traits.LocalRenewal, it does not look.
 	Renew(ctx context.Context, l *Login) error
 	// Drop disables a login, ends its sessions and drops it, with the statements of l if there are any. Those statements and
-	// Login.KeepOwner can make the login stay, disabled. An absent login is success. The error may be *Unattributed.
+	// Login.KeepOwner can make the login stay, disabled. An absent login is success, unless a session is left that may be its own.
 	Drop(ctx context.Context, l *Login) error
 	// Names returns the names of logins that contain mark, sorted: at most limit of them, beginning after the name after. A server
 	// without pages returns all of them at once, and none if after is set.
@@ -74,10 +74,9 @@ type Login struct {
 
 	Warning string // Drop may set it to a warning about what the login leaves behind
 
-	// These are for a SessionTracker.
-	Mark   string        // the text in the names of this cluster's logins (see backend.Mark); may be ""
-	Older  OlderSessions // the sessions from before the creation; Create may set it, and Drop gets it back
-	AtDrop OlderSessions // the sessions from before the drop; set for a login that was dropped earlier
+	// These help to find the sessions of a login at a server that does not always tell a session's user. The lease keeps them.
+	Mark  string        // the text in the names of this cluster's logins (see backend.Mark); may be ""
+	Older OlderSessions // the sessions from before the creation; Create may set it, and Drop gets it back
 }
 
 // Values returns the values of the placeholders in statements, by name.

@@ -93,7 +93,7 @@ func (r *Replica) stopped(err error) bool { return r.InURL && errors.Is(err, sys
 // EndSessions ends the sessions of a user at all replicas, usually after it was disabled or its password was changed. end does so at one,
 // and reports whether that replica already knew of the change. Until it does, new sessions can be opened there, so end is repeated.
 //
-// A lease whose error begins with the wait for a replica counts as having no other problem (see lease.ReplicaPrefix). So these waits come
+// A lease whose error begins with the wait for a replica counts as having no other problem (see lease.SessionsPrefix). So these waits come
 // last in the error, and a caller must put its own failures before it.
 func (list Replicas) EndSessions(ctx context.Context, d dialect.Dialect, end func(context.Context, *Replica) (bool, error)) error {
 	errs := list.each(ctx, func(ctx context.Context, r *Replica) error { return r.untilClosed(ctx, end) })
