@@ -59,6 +59,9 @@ const (
 	// SubcodeReplicaPending comes with CodeRevocationFailed. The database user is disabled, and the sessions that are known to be its own at
 	// the primary were ended. The revocation has to wait for a replica, or for a session whose user the server does not tell.
 	SubcodeReplicaPending Subcode = "replica_pending"
+	// SubcodeStillValid comes with CodeRevocationFailed. The lease has ended, but its credential works until it expires, as an AWS session
+	// does. Repeating the revocation does not help.
+	SubcodeStillValid Subcode = "still_valid"
 	// SubcodeCredentialGone comes with CodeLeaseNotRenewable. The lease is still active, but its target no longer has the credential.
 	SubcodeCredentialGone Subcode = "credential_gone"
 )

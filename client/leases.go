@@ -111,6 +111,13 @@ func (c *Client) revokeOwn(ctx context.Context, id string) (Revoked, error) {
 	if errors.Is(err, ErrNotAwaited) {
 		return revoked, nil
 	}
+
+	// The holder can do nothing more about a credential that only expires.
+	if refused, ok := errors.AsType[*Error](err); ok && refused.Subcode == SubcodeStillValid {
+		// The reason follows Vault's text for a failed revocation.
+		_, why, _ := strings.Cut(refused.Reason(), " err: ")
+		return Revoked{Leases: 1, Warning: why}, nil
+	}
 	return revoked, err
 }
 

@@ -216,7 +216,8 @@ func (a *attempt) refusalShowsHealth(err error) bool {
 	// refused again and again, and would close that breaker each time, at the cost of the leases of a server that is down. So its
 	// refusal counts only while no other lease waits and no connection is down.
 	var othersWait bool
-	a.State.Read(func(v *fsm.View) { othersWait = v.EndpointCounts(a.lease.Endpoint()).Of(lease.Revoking) > 0 })
+	e := a.lease.Endpoint()
+	a.State.Read(func(v *fsm.View) { othersWait = v.EndpointCounts(e).Of(lease.Revoking) > v.StillValid(e) })
 	_, down := a.Backends.Calls().Down(a.mount)
 	return !othersWait && len(down) == 0
 }

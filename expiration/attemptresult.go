@@ -19,9 +19,10 @@ const maxRequestedPause = lease.IrrevocableRetry
 
 // finish commits that the credential is destroyed, and reports that in the metrics, the audit log and the server's log.
 func (a *attempt) finish(ctx context.Context) {
-	warning := lease.Printable(a.warning.Text)
-	cmd := &command.Finish{Id: a.lease.ID, Claim: a.lease.Ending.Claim, Warning: warning, Minor: a.warning.Minor}
-	if _, err := a.commitResult(ctx, cmd); err != nil {
+	cmd := a.finishCommand()
+	warning := cmd.Warning
+	res, err := a.commitResult(ctx, cmd)
+	if err != nil {
 		a.logUncommitted(err)
 
 		// The command may have been committed after all. Then no later attempt would repeat the warning, so it is logged here.
@@ -29,6 +30,13 @@ func (a *attempt) finish(ctx context.Context) {
 			a.Log.Warn("credential destroyed with a warning",
 				append(a.logAttrs(), "external_name", a.lease.ExternalName(), "warning", a.name.Qualify(warning))...)
 		}
+		return
+	}
+
+	// The metrics and the audit log get such a lease with its last attempt.
+	if res.Lease != nil {
+		a.Log.Info("the credential cannot be ended: its lease stays listed until it expires",
+			append(a.logAttrs(), "expire_time", res.Lease.ExpireTime.Std())...)
 		return
 	}
 
@@ -41,6 +49,21 @@ func (a *attempt) finish(ctx context.Context) {
 		return
 	}
 	a.Log.Info("lease revoked", a.logAttrs()...)
+}
+
+// finishCommand returns the command that records a call without an error.
+func (a *attempt) finishCommand() *command.Finish {
+	// Below this feature level, the lease of a credential that is still valid is removed like any other.
+	var mayKeep bool
+	a.State.Read(func(v *fsm.View) { mayKeep = v.FeatureLevel() >= feature.StillValid })
+
+	return &command.Finish{
+		Id:         a.lease.ID,
+		Claim:      a.lease.Ending.Claim,
+		Warning:    lease.Printable(a.warning.Text),
+		Minor:      a.warning.Minor,
+		StillValid: a.warning.StillValid && mayKeep,
+	}
 }
 
 // fail commits that the attempt has failed with cause, and reports what has become of the lease.

@@ -103,7 +103,7 @@ func healthReport(t *Target, m *lease.Mount, connection string) *command.SetMoun
 func irrevocableProbe(now lease.Time, v *fsm.View, e lease.Endpoint) *Retry {
 	var firstUnclaimed *lease.Lease
 	v.Attempts(e, 0, "", func(l *lease.Lease) bool {
-		if l.Ending.Claim == 0 {
+		if l.Ending.Claim == 0 && !l.AwaitsExpiry(now) {
 			firstUnclaimed = l
 		}
 		return firstUnclaimed == nil

@@ -48,7 +48,7 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.End
 
 		// No probe can close the breaker if no lease is left for one, or if the mount is frozen.
 		if r.busy.Calls[e] == 0 {
-			noneLeft := waitingIn(v.EndpointCounts(e)) == 0
+			noneLeft := waitingIn(v.EndpointCounts(e)) == v.StillValid(e)
 			if noneLeft || r.recoveredInFreeze(m, e, now) {
 				t.closeBreaker(now)
 				continue

@@ -3,6 +3,8 @@ package expiration_test
 import (
 	"crypto/rand"
 	"fmt"
+	"path"
+	"strings"
 	"testing"
 	"time"
 
@@ -163,7 +165,7 @@ func (m *iamMount) write(path string, params map[string]any) {
 
 // issue creates a user and its lease.
 func (m *iamMount) issue(leaseID string) {
-	t, req := m.rig.t, m.request("creds/ci", nil)
+	t, req := m.rig.t, m.request(path.Dir(strings.TrimPrefix(leaseID, "aws/")), nil)
 	plan, err := m.engine.Prepare(t.Context(), req)
 	if err != nil {
 		t.Fatal(err)
@@ -171,7 +173,8 @@ func (m *iamMount) issue(leaseID string) {
 
 	intent := reserve(leaseID, 24*time.Hour)
 	intent.ExternalName = rand.Text()
-	made, err := m.engine.Create(t.Context(), &backend.Intent{ExternalName: intent.ExternalName, Internal: plan.Internal, Request: req})
+	made, err := m.engine.Create(t.Context(),
+		&backend.Intent{ExternalName: intent.ExternalName, Internal: plan.Internal, Request: req, TTL: 24 * time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}

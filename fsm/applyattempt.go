@@ -75,7 +75,16 @@ func (c *core) applyFinish(r *Result, m *command.Finish) {
 		return
 	}
 
-	c.host.warnings.add(rec.Lease, lease.Warning{Text: m.Warning, Minor: m.Minor})
+	if m.StillValid && c.mayStayListed(rec.Lease) {
+		c.keepListed(rec, m.Warning)
+		r.Lease = rec.Lease
+		return
+	}
+
+	// A call that removes a credential which is still valid says so by itself.
+	if !m.StillValid {
+		c.host.warnings.add(rec.Lease, lease.Warning{Text: m.Warning, Minor: m.Minor})
+	}
 	c.removeRevoked(rec, journal.Revoked, m.Warning)
 	r.Count = 1
 }
@@ -216,7 +225,7 @@ func (c *core) applyRetryRevocations(r *Result, m *command.RetryRevocations) {
 
 // mayRetry reports whether the next attempt at a lease may be brought forward to now.
 func mayRetry(l *lease.Lease, now lease.Time) bool {
-	if !awaitsDestruction(l) {
+	if !awaitsDestruction(l) || l.AwaitsExpiry(now) {
 		return false
 	}
 	running := l.Ending.Claim != 0

@@ -97,6 +97,9 @@ func (c *core) end(rec *leases.Record, cause lease.Cause, job uint64, force bool
 		c.noteGone(l, cause, journal.Revoked, "")
 		c.remove(rec)
 
+	case c.staysListed(l, force):
+		// Another attempt could not end the credential either.
+
 	case l.Ending != nil:
 		c.endAgain(rec, cause, job, force)
 
@@ -146,7 +149,7 @@ func awaitsCreator(l *lease.Lease, now lease.Time) bool {
 	if e == nil {
 		return false
 	}
-	neverTried := e.Attempts == 0 && e.Claim == 0
+	neverTried := e.Attempts == 0 && e.Claim == 0 && !e.StillValid
 	return neverTried && e.NextAttempt > now && !e.Paced
 }
 

@@ -16,6 +16,9 @@ func LevelOf(cmd Command) uint32 {
 
 	// Some fields need a higher level than the command that contains them. Where two of these checks apply to the same type of command, the
 	// one for the higher level comes first.
+	if m, ok := cmd.(*command.Finish); ok && m.StillValid {
+		return feature.StillValid
+	}
 	if m, ok := cmd.(*command.PutQuota); ok && (m.Kind == uint32(Storage) || m.MaxBytes != 0) {
 		return feature.StorageQuotas
 	}

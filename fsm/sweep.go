@@ -150,6 +150,11 @@ func (s *sweep) end(rec *leases.Record) {
 	l, job := rec.Lease, s.j.ID
 	s.ended++
 
+	if s.c.staysListed(l, s.j.Force) {
+		s.j.StillValid = l.Ending.Error
+		return
+	}
+
 	switch e := l.Ending; {
 	// The job already counts the lease, so its numbers stay.
 	case e != nil && e.CountedBy(job):

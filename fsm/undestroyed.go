@@ -77,6 +77,10 @@ func waitingSince(l *lease.Lease) lease.Time {
 	case e == nil:
 		return l.Due()
 
+	// The credential could not be ended any sooner.
+	case e.StillValid:
+		return l.ExpireTime
+
 	// A failure, a running attempt or a pause has moved or cleared NextAttempt, so the time counts from the end of the lease. That is not
 	// done for the running first attempt of a job's lease, which may have waited for its turn.
 	case e.Attempts > 0, e.Claim != 0 && e.Job == 0, jobs.IsSuspended(l):

@@ -10,7 +10,7 @@ import (
 )
 
 // Some credentials stay valid when their leases are revoked: see backend.Outlasting. The functions here return a note for the caller of a
-// revocation that covers any, so that its success is not taken for an all-clear.
+// revocation that covers any, so that a success that has not waited, or has removed their leases, is not taken for an all-clear.
 
 // These limit how many leases are looked at before a revocation, which must not be held up.
 const (
@@ -42,8 +42,7 @@ func (l *Lessor) OutlastingToken(hash string, withChildren bool) []string {
 	return look.notes()
 }
 
-// Outlasting returns the notes for the revocation of what criteria match. If they name a mount or a role that issues such credentials, it
-// has a note even without leases, because those of earlier revocations may still be valid. Invalid criteria have none.
+// Outlasting returns the notes for the revocation of what criteria match. Invalid criteria have none.
 func (l *Lessor) Outlasting(ns string, of Criteria) []string {
 	if of.OneLease {
 		return l.OutlastingLease(ns, of.Prefix)
@@ -62,9 +61,8 @@ func (l *Lessor) Outlasting(ns string, of Criteria) []string {
 			look.atLease(v, le)
 		}
 
-		// If the criteria name only a place, its roles tell what the search has not reached.
-		onlyPlace := s.Accessor == "" && s.Criteria == lease.Criteria{Prefix: s.Prefix, MountID: s.MountID, Role: s.Role}
-		if onlyPlace || found.More {
+		// The roles tell what the search has not reached.
+		if found.More {
 			look.atPlace(v, ns, &s.Criteria)
 		}
 		if v.MaySelectTokens(&s.Criteria) {

@@ -37,7 +37,7 @@ const notStored = 0
 // newFields has the feature level of each field that the last release lacks.
 var newFields = map[string]uint32{
 	"tokenparams Params role_created": feature.RoleCreation,
-	"engine/aws root sts_region":      16,
+	"engine/aws root sts_region":      feature.STSRegions,
 }
 
 func TestT30_EveryNewStoredFieldHasItsLevel(t *testing.T) {

@@ -2569,8 +2569,9 @@ type Finish struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Claim         uint64                 `protobuf:"varint,2,opt,name=claim,proto3" json:"claim,omitempty"`
-	Warning       string                 `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"` // what the target could not confirm; from feature level 10 on it is in the journals
-	Minor         bool                   `protobuf:"varint,4,opt,name=minor,proto3" json:"minor,omitempty"`    // the warning does not point to a problem
+	Warning       string                 `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`                          // what the target could not confirm; from feature level 10 on it is in the journals
+	Minor         bool                   `protobuf:"varint,4,opt,name=minor,proto3" json:"minor,omitempty"`                             // the warning does not point to a problem
+	StillValid    bool                   `protobuf:"varint,5,opt,name=still_valid,json=stillValid,proto3" json:"still_valid,omitempty"` // from feature level 16 on: the credential works until the lease's end, as the warning says
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2629,6 +2630,13 @@ func (x *Finish) GetWarning() string {
 func (x *Finish) GetMinor() bool {
 	if x != nil {
 		return x.Minor
+	}
+	return false
+}
+
+func (x *Finish) GetStillValid() bool {
+	if x != nil {
+		return x.StillValid
 	}
 	return false
 }
@@ -6204,6 +6212,7 @@ type Ending struct {
 	Requester     *Requester             `protobuf:"bytes,10,opt,name=requester,proto3" json:"requester,omitempty"`                         // from feature level 5 on
 	Paced         bool                   `protobuf:"varint,11,opt,name=paced,proto3" json:"paced,omitempty"`                                // a job's pace set next_attempt
 	Waits         int32                  `protobuf:"varint,12,opt,name=waits,proto3" json:"waits,omitempty"`                                // from feature level 7 on: those of the attempts that only had to wait
+	StillValid    bool                   `protobuf:"varint,13,opt,name=still_valid,json=stillValid,proto3" json:"still_valid,omitempty"`    // from feature level 16 on: the credential works until the lease's end, as error says
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6320,6 +6329,13 @@ func (x *Ending) GetWaits() int32 {
 		return x.Waits
 	}
 	return 0
+}
+
+func (x *Ending) GetStillValid() bool {
+	if x != nil {
+		return x.StillValid
+	}
+	return false
 }
 
 // Requester is who requested a lease.
@@ -7542,8 +7558,9 @@ type Job struct {
 	Round         uint64                 `protobuf:"varint,19,opt,name=round,proto3" json:"round,omitempty"`
 	Unmatched     bool                   `protobuf:"varint,20,opt,name=unmatched,proto3" json:"unmatched,omitempty"`
 	Paused        bool                   `protobuf:"varint,21,opt,name=paused,proto3" json:"paused,omitempty"`
-	Rate          uint32                 `protobuf:"varint,22,opt,name=rate,proto3" json:"rate,omitempty"`                         // attempts a second; 0: no limit
-	NextSlot      int64                  `protobuf:"varint,23,opt,name=next_slot,json=nextSlot,proto3" json:"next_slot,omitempty"` // when the next attempt may be scheduled
+	Rate          uint32                 `protobuf:"varint,22,opt,name=rate,proto3" json:"rate,omitempty"`                              // attempts a second; 0: no limit
+	NextSlot      int64                  `protobuf:"varint,23,opt,name=next_slot,json=nextSlot,proto3" json:"next_slot,omitempty"`      // when the next attempt may be scheduled
+	StillValid    string                 `protobuf:"bytes,24,opt,name=still_valid,json=stillValid,proto3" json:"still_valid,omitempty"` // from feature level 16 on: why a credential that it covers works until its lease's end
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7737,6 +7754,13 @@ func (x *Job) GetNextSlot() int64 {
 		return x.NextSlot
 	}
 	return 0
+}
+
+func (x *Job) GetStillValid() string {
+	if x != nil {
+		return x.StillValid
+	}
+	return ""
 }
 
 type Node struct {
@@ -9210,12 +9234,14 @@ const file_command_proto_rawDesc = "" +
 	"\atimeout\x18\x03 \x01(\x03R\atimeout\"6\n" +
 	"\fClaimLockOut\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x10\n" +
-	"\x03ids\x18\x02 \x03(\tR\x03ids\"^\n" +
+	"\x03ids\x18\x02 \x03(\tR\x03ids\"\x7f\n" +
 	"\x06Finish\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05claim\x18\x02 \x01(\x04R\x05claim\x12\x18\n" +
 	"\awarning\x18\x03 \x01(\tR\awarning\x12\x14\n" +
-	"\x05minor\x18\x04 \x01(\bR\x05minor\"\x9b\x01\n" +
+	"\x05minor\x18\x04 \x01(\bR\x05minor\x12\x1f\n" +
+	"\vstill_valid\x18\x05 \x01(\bR\n" +
+	"stillValid\"\x9b\x01\n" +
 	"\x04Fail\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05claim\x18\x02 \x01(\x04R\x05claim\x12\x14\n" +
@@ -9521,7 +9547,7 @@ const file_command_proto_rawDesc = "" +
 	"\funreconciled\x18\x02 \x01(\bR\funreconciled\x12/\n" +
 	"\x13unreconciled_mounts\x18\x03 \x03(\tR\x12unreconciledMounts\x12)\n" +
 	"\x10forgotten_mounts\x18\x04 \x03(\tR\x0fforgottenMounts\x12!\n" +
-	"\fforgotten_at\x18\x05 \x01(\x04R\vforgottenAt\"\xce\x02\n" +
+	"\fforgotten_at\x18\x05 \x01(\x04R\vforgottenAt\"\xef\x02\n" +
 	"\x06Ending\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x14\n" +
@@ -9536,7 +9562,9 @@ const file_command_proto_rawDesc = "" +
 	"\trequester\x18\n" +
 	" \x01(\v2\x1c.leasehold.command.RequesterR\trequester\x12\x14\n" +
 	"\x05paced\x18\v \x01(\bR\x05paced\x12\x14\n" +
-	"\x05waits\x18\f \x01(\x05R\x05waits\"\xa2\x01\n" +
+	"\x05waits\x18\f \x01(\x05R\x05waits\x12\x1f\n" +
+	"\vstill_valid\x18\r \x01(\bR\n" +
+	"stillValid\"\xa2\x01\n" +
 	"\tRequester\x12\x1a\n" +
 	"\baccessor\x18\x01 \x01(\tR\baccessor\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x12\n" +
@@ -9656,7 +9684,7 @@ const file_command_proto_rawDesc = "" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x123\n" +
 	"\bmetadata\x18\x03 \x03(\v2\x17.leasehold.command.PairR\bmetadata\x12\x10\n" +
 	"\x03seq\x18\x04 \x01(\x04R\x03seq\x12\x18\n" +
-	"\atainted\x18\x05 \x01(\x04R\atainted\"\xf6\x04\n" +
+	"\atainted\x18\x05 \x01(\x04R\atainted\"\x97\x05\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
 	"\bselector\x18\x02 \x01(\v2\x1b.leasehold.command.SelectorR\bselector\x12\x14\n" +
@@ -9685,7 +9713,9 @@ const file_command_proto_rawDesc = "" +
 	"\tunmatched\x18\x14 \x01(\bR\tunmatched\x12\x16\n" +
 	"\x06paused\x18\x15 \x01(\bR\x06paused\x12\x12\n" +
 	"\x04rate\x18\x16 \x01(\rR\x04rate\x12\x1b\n" +
-	"\tnext_slot\x18\x17 \x01(\x03R\bnextSlot\"6\n" +
+	"\tnext_slot\x18\x17 \x01(\x03R\bnextSlot\x12\x1f\n" +
+	"\vstill_valid\x18\x18 \x01(\tR\n" +
+	"stillValid\"6\n" +
 	"\x04Node\x12.\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1a.leasehold.command.PutNodeR\x04spec\"q\n" +
 	"\x0fJoinTokenRecord\x12\x17\n" +

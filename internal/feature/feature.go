@@ -110,4 +110,6 @@ const (
 	// Level 16: no commands.
 
 	RoleCreation = 16 // a role or user keeps when it was created, which an older leader would ignore at a renewal, and drop at a write
+	STSRegions   = 16 // the aws engine has sts_region, which an older leader would ignore, and drop when it rotates the key
+	StillValid   = 16 // a lease whose credential cannot be ended stays listed until it expires
 )

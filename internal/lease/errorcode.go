@@ -51,6 +51,7 @@ type Subcode string
 // The subcodes.
 const (
 	SubcodeReplicaPending Subcode = "replica_pending" // of CodeRevocationFailed
+	SubcodeStillValid     Subcode = "still_valid"     // of CodeRevocationFailed
 	SubcodeCredentialGone Subcode = "credential_gone" // of CodeLeaseNotRenewable
 )
 

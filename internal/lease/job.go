@@ -82,6 +82,10 @@ type Job struct {
 	Error       string
 	FailedAt    int
 
+	// StillValid is the Ending.Error of a lease that the job has covered and that stays listed until it expires; "" if there is none. The
+	// job does not wait for such a lease.
+	StillValid string
+
 	// Successors are newer open jobs that took over leases of this one, as was done before feature level 3. This job finishes
 	// when they do, so that "finished" means "everything that this job covered is gone".
 	Successors []uint64

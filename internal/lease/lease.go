@@ -120,10 +120,12 @@ type Request struct {
 // Ending is the part of a lease that exists only while it is being revoked.
 type Ending struct {
 	Cause Cause
-	Since Time  // when the lease was marked as ended
-	Force bool  // remove the lease after one attempt, whatever the backend returns
-	Paced bool  // a job's pause or rate has set NextAttempt; a NextAttempt of 0 then means that a pause holds it
-	Waits int32 // how many of the Attempts only had to wait; they do not count towards becoming irrevocable
+	Since Time // when the lease was marked as ended
+	Force bool // remove the lease after one attempt, whatever the backend returns
+	Paced bool // a job's pause or rate has set NextAttempt; a NextAttempt of 0 then means that a pause holds it
+	// StillValid means that the target cannot end the credential, so that the lease stays listed until it expires. Error has the remedy.
+	StillValid bool
+	Waits      int32 // how many of the Attempts only had to wait; they do not count towards becoming irrevocable
 
 	// The revocation jobs that cover the lease count it in their totals.
 	Job       uint64   // the ID of the job that counts it; 0 if there is none
@@ -149,6 +151,8 @@ type Warning struct {
 	Text string
 	// Minor means that nothing points to a problem. Such a warning does not change the status of a response.
 	Minor bool
+	// StillValid means that the target cannot end the credential, which works until the lease's ExpireTime. Text has the remedy.
+	StillValid bool
 }
 
 // MaxErrorText is the maximum length, in characters, of the error text that a lease keeps.
@@ -175,6 +179,11 @@ func (l *Lease) Due() Time {
 
 // Expired reports whether the lease has reached its expire time at now.
 func (l *Lease) Expired(now Time) bool { return l.ExpireTime != 0 && l.ExpireTime <= now }
+
+// AwaitsExpiry reports whether the lease has ended, and is listed at now only because its credential works until it expires.
+func (l *Lease) AwaitsExpiry(now Time) bool {
+	return l.Ending != nil && l.Ending.StillValid && !l.Expired(now)
+}
 
 // Remaining returns the time from now to the expiry. It is negative after the expiry, and zero if the lease never expires.
 func (l *Lease) Remaining(now Time) time.Duration {

@@ -136,7 +136,8 @@ func (w *World) attempt(ctx context.Context, term uint64, ids []string) error {
 func (w *World) outcome(ctx context.Context, le *lease.Lease) fsm.Command {
 	warning, err := w.destroy(ctx, le)
 	if err == nil {
-		return &command.Finish{Id: le.ID, Claim: le.Ending.Claim, Warning: warning.Text, Minor: warning.Minor}
+		return &command.Finish{Id: le.ID, Claim: le.Ending.Claim, Warning: warning.Text, Minor: warning.Minor,
+			StillValid: warning.StillValid}
 	}
 	return &command.Fail{Id: le.ID, Claim: le.Ending.Claim, Error: err.Error(), RetryAfter: int64(retryAfter),
 		Permanent: backend.IsPermanent(err)}

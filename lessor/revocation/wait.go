@@ -20,6 +20,8 @@ func WaitForLease(ctx context.Context, r *replica.Replica, id string, failures i
 		switch {
 		case le == nil:
 			return true, nil
+		case le.AwaitsExpiry(r.Now()):
+			return false, stillValid(le.Ending.Error)
 		case v.RestoreHold() != nil:
 			return false, v.RestoreHold().Refusal()
 		case le.Ending != nil && le.Ending.Attempts > failures:
@@ -38,7 +40,8 @@ func WaitForLease(ctx context.Context, r *replica.Replica, id string, failures i
 }
 
 // WaitForJob waits until all leases of a job are gone, or until the first failed attempt. Failures do not end the wait for a forced job. It
-// returns an error instead of waiting for a frozen mount, a paused job or the hold after a restore.
+// returns an error instead of waiting for a frozen mount, a paused job or the hold after a restore. A credential that only expires
+// is reported once all others are destroyed.
 func WaitForJob(ctx context.Context, r *replica.Replica, id uint64) error {
 	// Unlike PauseBlocking below, this check also covers the leases that the job has not found yet, or skips because they have ended.
 	var paused *lease.Job
@@ -57,6 +60,8 @@ func WaitForJob(ctx context.Context, r *replica.Replica, id uint64) error {
 	return wait(ctx, r, watch, &what, func(v *fsm.View) (gone bool, err error) {
 		j := v.Job(id)
 		switch {
+		case j != nil && j.State == lease.JobFinished && j.StillValid != "":
+			return false, stillValid(j.StillValid)
 		case j == nil, j.State == lease.JobFinished:
 			return true, nil
 		case v.RestoreHold() != nil:
@@ -116,6 +121,12 @@ func attemptFailed(ending *lease.Ending) *lease.Error {
 		err.Subcode = lease.SubcodeReplicaPending
 	}
 	return err
+}
+
+// stillValid returns the error for a caller that has waited for the end of a credential that only expires.
+func stillValid(why string) *lease.Error {
+	return &lease.Error{Code: lease.Invalid, ErrorCode: lease.CodeRevocationFailed, Subcode: lease.SubcodeStillValid, Message: failure(why),
+		Hint: "end it at its target, or wait until it expires: its lease is listed as revoking until then"}
 }
 
 // failure returns Vault's text for a failed revocation, which clients compare.

@@ -15,7 +15,7 @@
 //   - The nodes' identity signs a call only if both parts of the key are empty, never in a rotation, and in an issuance only for a role
 //     that is approved for it (see identity.go).
 //   - STS credentials cannot be revoked: their leases end at the latest when they expire, are not renewable, and a revocation does
-//     nothing at AWS.
+//     nothing at AWS. It reports that they are still valid, so that their leases stay listed.
 //   - Every call ends with its context, and after callTimeout at the latest. The responses of IAM and STS have a size limit.
 //   - The mount's keys are removed from AWS's messages, and an error quotes at most 256 bytes of a message (T12, no secrets in errors).
 //     The errors of a rotation may name key IDs. A lease stores names and key IDs, never a secret key.

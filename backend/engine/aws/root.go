@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/rotation"
 	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -24,9 +25,6 @@ const (
 	MaxMaxRetries = 10          // the highest max_retries
 	sdkRetries    = -1          // the max_retries that stands for the default of the SDK
 )
-
-// stsRegionLevel is the feature level for sts_region, which an older leader would ignore, and drop when it rotates the key.
-const stsRegionLevel = 16
 
 // rootKey is both the path of the config and its key in the store.
 const rootKey = "config/root"
@@ -123,7 +121,7 @@ func writeRoot(ctx context.Context, req *backend.Request, _ string) (*backend.Re
 		}
 
 		if r.STSRegion != "" {
-			if err := req.RequireLevel(ctx, stsRegionLevel); err != nil {
+			if err := req.RequireLevel(ctx, feature.STSRegions); err != nil {
 				return err
 			}
 		}

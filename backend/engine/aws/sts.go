@@ -2,6 +2,7 @@ package aws
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,19 @@ var sessions = &backend.Outlasting{
 	Noun:        "AWS session",
 	Remedy:      "deny those that were issued until now at AWS, with a policy on aws:TokenIssueTime",
 	IssuedBelow: issuesSessionsBelow,
+}
+
+// sessionWarning returns the warning that the session of an ended lease still works. There is none if it has expired, or if nobody got it.
+func sessionWarning(d *backend.Destruction, k *leaseData) lease.Warning {
+	// The role is in the lease's data only until the session is issued.
+	neverIssued := d.Rollback || len(k.Role.Types) > 0
+	if neverIssued || !d.Now.Std().Before(d.ExpireTime) {
+		return lease.Warning{}
+	}
+
+	text := fmt.Sprintf("the %s stays valid until %s: to end sessions sooner, %s",
+		sessions.Noun, d.ExpireTime.UTC().Format(time.RFC3339), sessions.Remedy)
+	return lease.Warning{Text: text, Minor: true, StillValid: true}
 }
 
 // issuesSessionsBelow implements backend.Outlasting.IssuedBelow. A role that cannot be read counts as one that issues sessions.

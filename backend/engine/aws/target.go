@@ -44,13 +44,14 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 // Renew does nothing at AWS, because IAM users do not expire. Leases of STS credentials are not renewable.
 func (*Backend) Renew(context.Context, *backend.Renewal) (time.Duration, error) { return 0, nil }
 
-// Destroy deletes an IAM user with all that belongs to it. For STS credentials it does nothing, since they can only expire.
+// Destroy deletes an IAM user with all that belongs to it. STS credentials can only expire, so it reports whether they have.
 func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	k, err := decodeLeaseData(d.Internal)
 	if err != nil {
 		return err
 	}
 	if k.Type != iamUser {
+		d.Warning = sessionWarning(d, k)
 		return nil
 	}
 

@@ -96,6 +96,12 @@ func (t *Table) CountRevoked(e *lease.Ending, now lease.Time) {
 	})
 }
 
+// CountStillValid counts a lease as done whose credential works until it expires, and records why in the jobs that count it.
+func (t *Table) CountStillValid(e *lease.Ending, why string, now lease.Time) {
+	t.change(e, now, func(j *lease.Job) { j.StillValid = why })
+	t.CountRevoked(e, now)
+}
+
 // CountFailure records a failed attempt in the jobs that count the lease. Only the lease's first failure raises Job.Failed, and a job keeps
 // the details of only the first failure that it sees.
 func (t *Table) CountFailure(l *lease.Lease, now lease.Time) {

@@ -21,6 +21,7 @@ type counters struct {
 	byTime  timeHistograms
 
 	connections map[string]map[string]*lease.Tally // the leases of Kind Target, by mount UUID and connection
+	stillValid  map[lease.Endpoint]int             // how many of those have Ending.StillValid
 }
 
 func newCounters() counters {
@@ -32,6 +33,7 @@ func newCounters() counters {
 		byTime:  newTimeHistograms(),
 
 		connections: make(map[string]map[string]*lease.Tally),
+		stillValid:  make(map[lease.Endpoint]int),
 	}
 }
 
@@ -43,7 +45,7 @@ func (n *counters) add(l *lease.Lease, delta int) {
 
 // move replaces old by l in the counts. ID, mount, connection, role, owner and kind never change.
 func (n *counters) move(old, l *lease.Lease) {
-	if old.Status != l.Status {
+	if old.Status != l.Status || isStillValid(old) != isStillValid(l) {
 		n.tally(old, -1)
 		n.tally(l, 1)
 	}
@@ -69,7 +71,12 @@ func (n *counters) tally(l *lease.Lease, delta int) {
 	if l.Kind == lease.Target {
 		n.tallyConnection(l, delta)
 	}
+	if isStillValid(l) {
+		table.Count(n.stillValid, l.Endpoint(), delta)
+	}
 }
+
+func isStillValid(l *lease.Lease) bool { return l.Ending != nil && l.Ending.StillValid }
 
 // tallyConnection adds delta to the count of a lease's connection. A mount's map is removed when it becomes empty.
 func (n *counters) tallyConnection(l *lease.Lease, delta int) {
@@ -122,6 +129,9 @@ func (t *Table) RoleCounts(mountID, role string) lease.Tally {
 func (t *Table) EndpointCounts(e lease.Endpoint) lease.Tally {
 	return tallyOf(t.counts.connections[e.MountID], e.Connection)
 }
+
+// StillValid returns how many of the ended leases of an endpoint have credentials that only expire.
+func (t *Table) StillValid(e lease.Endpoint) int { return t.counts.stillValid[e] }
 
 // EndpointsInUse returns at how many endpoints the leases of a mount have credentials.
 func (t *Table) EndpointsInUse(mountID string) int { return len(t.counts.connections[mountID]) }

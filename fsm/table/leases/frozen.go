@@ -168,7 +168,7 @@ func leaseRecord(rec *command.Lease, l *lease.Lease) *command.Lease {
 	if e := l.Ending; e != nil {
 		rec.Ending = &command.Ending{Cause: string(e.Cause), Since: int64(e.Since), Force: e.Force, Job: e.Job,
 			Attempts: int32(e.Attempts), NextAttempt: int64(e.NextAttempt), Claim: e.Claim, Error: e.Error,
-			OtherJobs: e.OtherJobs, Paced: e.Paced, Waits: e.Waits}
+			OtherJobs: e.OtherJobs, Paced: e.Paced, Waits: e.Waits, StillValid: e.StillValid}
 		if who := e.Requester; who != nil {
 			rec.Ending.Requester = &command.Requester{Accessor: who.Accessor, DisplayName: who.DisplayName,
 				Auth: who.Auth, AuthRole: who.Role, AuthNamespace: who.LoginNamespace}
@@ -194,7 +194,7 @@ func leaseFromRecord(rec *command.Lease, shared *leaseParts) *lease.Lease {
 	if e := rec.Ending; e != nil {
 		l.Ending = &lease.Ending{Cause: lease.Cause(e.Cause), Since: lease.Time(e.Since), Force: e.Force, Job: e.Job,
 			Attempts: int(e.Attempts), NextAttempt: lease.Time(e.NextAttempt), Claim: e.Claim, Error: e.Error,
-			OtherJobs: e.OtherJobs, Paced: e.Paced, Waits: e.Waits}
+			OtherJobs: e.OtherJobs, Paced: e.Paced, Waits: e.Waits, StillValid: e.StillValid}
 		if who := e.Requester; who != nil {
 			l.Ending.Requester = &lease.Requester{Accessor: who.Accessor, DisplayName: who.DisplayName,
 				Login: lease.Login{Auth: who.Auth, Role: who.AuthRole}, LoginNamespace: who.AuthNamespace}

@@ -129,7 +129,8 @@ func TestEveryPathOfAWS(t *testing.T) {
 			{"r", aws + "/roles/user", nil}, {"l", aws + "/roles", nil},
 			{"r", aws + "/creds/user", nil}, {"w", aws + "/creds/user", map[string]any{"ttl": "10m"}},
 			{"r", aws + "/sts/session", nil}, {"w", aws + "/sts/session", map[string]any{"ttl": "20m"}},
-			{"w", "sys/leases/revoke-prefix/" + aws, map[string]any{"sync": true}}, {"d", aws + "/roles/user", nil},
+			{"w", "sys/leases/revoke-prefix/" + aws + "/creds", map[string]any{"sync": true}},
+			{"w", "sys/leases/revoke-force/" + aws + "/sts", nil}, {"d", aws + "/roles/user", nil},
 		})
 	})
 }
