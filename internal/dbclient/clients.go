@@ -19,6 +19,8 @@ type kind struct {
 
 	// tlsOptions has the TLS modes, by the name of a URL's option and by its value in lower case.
 	tlsOptions map[string]map[string]tlsMode
+	// tlsRemedy says how a person names the CA, and how to decline the mode that applies if the URL has none.
+	tlsRemedy string
 
 	// ignored are the user's variables that would take precedence over the address, the account or the TLS mode.
 	ignored []string
@@ -30,7 +32,8 @@ type kind struct {
 var (
 	postgres = &kind{
 		name: "PostgreSQL", programs: []string{"psql"}, port: "5432", command: psqlCommand,
-		ignored: []string{"PGSERVICE", "PGHOSTADDR"},
+		ignored:   []string{"PGSERVICE", "PGHOSTADDR"},
+		tlsRemedy: "set PGSSLROOTCERT to the file of its CA, or decline with PGSSLMODE=disable or with ?sslmode=disable in client_url",
 		tlsOptions: map[string]map[string]tlsMode{"sslmode": {
 			"disable": tlsDisabled, "allow": tlsAllowed, "prefer": tlsPreferred, "require": tlsRequired,
 			"verify-ca": tlsVerifyCA, "verify-full": tlsVerifyHost,
@@ -38,6 +41,7 @@ var (
 	}
 	mysql = &kind{
 		name: "MySQL", programs: []string{"mysql", "mariadb"}, port: "3306", command: mysqlCommand,
+		tlsRemedy: "add -- --ssl-ca=FILE, or decline with ?tls=false in client_url",
 		tlsOptions: map[string]map[string]tlsMode{
 			"ssl-mode": {
 				"disabled": tlsDisabled, "preferred": tlsPreferred, "required": tlsRequired,
@@ -107,6 +111,16 @@ func (c *Client) Command(t *Target, inherited []string) (args, environment []str
 	}
 	if t.User == "" || t.password == "" {
 		return nil, nil, errors.New("client_url has no account")
+	}
+
+	// The user's own mode is a choice as well.
+	isMode := func(variable string) bool {
+		return strings.HasPrefix(variable, "PGSSLMODE=") && variable != "PGSSLMODE="
+	}
+	if t.tlsIsImplied && t.kind == postgres && slices.ContainsFunc(inherited, isMode) {
+		chosen := *t
+		chosen.tls = tlsDefault
+		t = &chosen
 	}
 
 	args, variables := c.kind.command(c, t)

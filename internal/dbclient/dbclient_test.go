@@ -15,11 +15,14 @@ func TestCommands(t *testing.T) {
 	}{
 		{url: "postgres://ann:s%40cret@[::1]/my%20app?sslmode=verify-full",
 			variables: "PGHOST=::1 PGPORT=5432 PGUSER=ann PGPASSWORD=s@cret PGDATABASE=my app PGSSLMODE=verify-full PGGSSENCMODE=disable"},
-		{url: "postgresql://ann:s%40cret@db:6432", variables: "PGHOST=db PGPORT=6432 PGUSER=ann PGPASSWORD=s@cret"},
+		{url: "postgresql://ann:s%40cret@db:6432",
+			variables: "PGHOST=db PGPORT=6432 PGUSER=ann PGPASSWORD=s@cret PGSSLMODE=verify-full PGGSSENCMODE=disable"},
+		{url: "postgresql://ann:s%40cret@localhost", variables: "PGHOST=localhost PGPORT=5432 PGUSER=ann PGPASSWORD=s@cret"},
 		{url: "mysql://ann:s%40cret@db/app?ssl-mode=VERIFY_CA", args: mysqlArgs + " --database=app --ssl-mode=VERIFY_CA"},
 		{url: "mysql://ann:s%40cret@db?tls=true", args: mysqlArgs + " --ssl-mode=VERIFY_IDENTITY"},
 		{url: "mysql://ann:s%40cret@db?tls=skip-verify", args: mysqlArgs + " --ssl-mode=REQUIRED"},
-		{url: "mysql://ann:s%40cret@db", args: mysqlArgs},
+		{url: "mysql://ann:s%40cret@db", args: mysqlArgs + " --ssl-mode=VERIFY_IDENTITY"},
+		{url: "mariadb://ann:s%40cret@db", isMariaDB: true, args: mysqlArgs + " --ssl --ssl-verify-server-cert"},
 		{url: "mariadb://ann:s%40cret@db?tls=skip-verify", isMariaDB: true, args: mysqlArgs + " --ssl --ssl-verify-server-cert"},
 		{url: "mariadb://ann:s%40cret@db?ssl-mode=disabled", isMariaDB: true, args: mysqlArgs + " --skip-ssl"},
 		{url: "redis://ann:s%40cret@db", args: "-h db -p 6379 --user ann"},
@@ -63,6 +66,27 @@ func TestTheUsersVariablesCannotRedirectPsql(t *testing.T) {
 	}
 }
 
+func TestTheUsersModeReplacesOnlyAnImpliedOne(t *testing.T) {
+	for url, want := range map[string]string{
+		"postgresql://ann:secret@db/app":                 "PGSSLMODE=disable",
+		"postgresql://ann:secret@db/app?sslmode=require": "PGSSLMODE=require",
+	} {
+		target, err := Parse(url)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		_, environment, err := (&Client{kind: postgres}).Command(target, []string{"PGSSLMODE=disable"})
+		if err != nil {
+			t.Fatalf("Command: %v", err)
+		}
+		modes := slices.DeleteFunc(environment, func(variable string) bool { return nameOf(variable) != "PGSSLMODE" })
+		if !slices.Equal(modes, []string{want}) {
+			t.Errorf("%s: got %q, want %s", url, modes, want)
+		}
+	}
+}
+
 func TestAURLChoosesNothingButTheTarget(t *testing.T) {
 	for url, want := range map[string]string{
 		"sh://ann:secret@db":                                   "is not a URL of",
@@ -102,17 +126,19 @@ func TestAClientIsForOneKindOfDatabase(t *testing.T) {
 }
 
 func TestTheTLSModeIsInTheWordsOfTheDatabase(t *testing.T) {
-	const unset = "not set in the URL: the client decides, and may connect unencrypted"
+	const unset = "any, since the server is on this machine"
 	for url, want := range map[string]string{
 		"postgresql://db/app?sslmode=verify-full": "verify-full",
 		"postgres://db/app?sslmode=Disable":       "disable",
-		"postgresql://db/app":                     unset,
+		"postgresql://db/app":                     "verify-full",
+		"postgresql://127.0.0.1/app":              unset,
 		"mysql://db?ssl-mode=verify_ca":           "VERIFY_CA",
 		"mysql://db?tls=true":                     "VERIFY_IDENTITY",
 		"mariadb://db?tls=skip-verify":            "REQUIRED",
 		"mariadb://db?tls=preferred":              "PREFERRED",
 		"mariadb://db?tls=false":                  "DISABLED",
-		"mysql://db":                              unset,
+		"mysql://db":                              "VERIFY_IDENTITY",
+		"mysql://[::1]":                           unset,
 		"rediss://db":                             "TLS (rediss://)",
 		"redis://db":                              "no TLS (redis://)",
 	} {

@@ -17,13 +17,15 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // tlsMode is how much a connection demands of TLS.
 type tlsMode int
 
 const (
-	tlsDefault    tlsMode = iota // the URL does not say, so the client decides
+	tlsDefault    tlsMode = iota // the URL does not say and the host is loopback, so the client decides
 	tlsDisabled                  // no TLS
 	tlsAllowed                   // TLS only if the server insists
 	tlsPreferred                 // TLS if the server offers it
@@ -43,6 +45,8 @@ type Target struct {
 	database string // "" if the URL names none
 	password string
 	tls      tlsMode
+
+	tlsIsImplied bool // the URL has no mode, and tls is that for a host beyond loopback
 }
 
 // Address returns the host and the port.
@@ -66,13 +70,21 @@ func (t *Target) TLSMode() string {
 	case t.scheme == "redis":
 		return "no TLS (redis://)"
 	case t.tls == tlsDefault:
-		return "not set in the URL: the client decides, and may connect unencrypted"
+		return "any, since the server is on this machine"
 	case t.kind == postgres:
 		return t.tlsName("sslmode")
 	}
 
 	// MySQL's clients do not know the option "tls", so its values are translated too.
 	return strings.ToUpper(t.tlsName("ssl-mode"))
+}
+
+// TLSRemedy says what to do if the client cannot verify the server. It returns "" unless that is demanded without a word in the URL.
+func (t *Target) TLSRemedy() string {
+	if !t.tlsIsImplied {
+		return ""
+	}
+	return t.kind.tlsRemedy
 }
 
 // tlsName returns the value of a URL's option that stands for the target's TLS mode, or "" if there is none.
@@ -120,6 +132,11 @@ func Parse(text string) (*Target, error) {
 
 	if t.tls, err = k.readTLSMode(u); err != nil {
 		return nil, err
+	}
+
+	// The scheme of Redis always has a mode. The other clients would send the password to whoever answers, and without TLS if need be.
+	if t.tls == tlsDefault && k.tlsOptions != nil && !dial.IsLoopback(t.host) {
+		t.tls, t.tlsIsImplied = tlsVerifyHost, true
 	}
 	return t, nil
 }

@@ -81,7 +81,13 @@ func ConnectCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *k
 		if use.print {
 			return h.hold(cmd.Context(), printedSession{s.runner, s}, flags.doing)
 		}
-		return h.hold(cmd.Context(), s.runner, flags.doing)
+
+		// The client's own error does not say why it was told to verify the server.
+		err = h.hold(cmd.Context(), s.runner, flags.doing)
+		if err != nil && s.tlsRemedy != "" {
+			fmt.Fprintf(out.Stderr, "client_url names no TLS mode, so the server is verified. If that has failed, %s.\n", s.tlsRemedy)
+		}
+		return err
 	}
 	return cmd
 }

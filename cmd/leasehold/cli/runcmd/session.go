@@ -31,6 +31,7 @@ type session struct {
 	offer        client.Offer     // what the token would get at path; set by check
 	missingRules []string         // the paths for which the token lacks a rule; set by check
 	client       *dbclient.Client // set by check; it has no program with -exec, and is nil with -print
+	tlsRemedy    string           // what to do if the client cannot verify the server; set by prepare, and may be ""
 	// runner holds the lease; it is set after check.
 	runner *runner
 
@@ -179,6 +180,7 @@ func (s *session) prepare(login *client.Secret) (supervise.Command, error) {
 		return supervise.Command{}, s.refuse(err.Error(), fixClientURL)
 	}
 
+	s.tlsRemedy = target.TLSRemedy()
 	fmt.Fprintf(s.out.Stderr, "Connecting to %s as %s. %s\n", target.Address(), charset.Escape(target.User), s.describeEnd())
 
 	// With -exec, the user's command keeps its own arguments, and gets only the environment.
