@@ -339,6 +339,7 @@ var restricted = []struct {
 	{"github.com/go-jose/go-jose", []string{"backend/auth/jwt", "backend/auth/kubernetes"}},
 	{"github.com/ryanuber/go-glob", []string{"backend/auth/jwt"}},
 	{"github.com/robfig/cron", []string{"backend/rotation"}},
+	{"filippo.io/edwards25519", []string{"backend/engine/database/mysql"}},
 	{"github.com/hashicorp/golang-lru", []string{"backend/engine/database/dialect"}},
 	{"github.com/jackc/pgx", []string{"backend/engine/database/postgres", "backend/engine/database/dbtest", "examples"}},
 	{"github.com/go-sql-driver/mysql", []string{"backend/engine/database/mysql", "backend/engine/database/dbtest"}},

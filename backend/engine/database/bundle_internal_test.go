@@ -102,7 +102,7 @@ func TestT30_TheCertificatesOfRedisStayWithinTheReleasedLimitTogether(t *testing
 
 func TestT30_TheProvidersDefaultCAIsNotStoredAsOne(t *testing.T) {
 	m, _ := newTenantMount(t)
-	if err := writeAtLevel(t, m, feature.Redis, redisAt(map[string]any{"ca_cert": "0"})); err != nil {
+	if err := writeAtLevel(t, m, feature.Redis, redisAt(map[string]any{"ca_cert": "0", "insecure_tls": true})); err != nil {
 		t.Fatal(err)
 	}
 	if got := readDetails(t, m)["ca_cert"]; got != "0" {

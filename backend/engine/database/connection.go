@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -32,9 +33,6 @@ const (
 
 // skipImportField is the field of a connection that SkipImportRotation stores.
 const skipImportField = "skip_static_role_import_rotation"
-
-// scramSHA256 is the password_authentication with which statements get verifiers instead of passwords.
-const scramSHA256 = "scram-sha-256"
 
 // connections are the stored connections of a mount. The key of each is also its path in the API.
 var connections = stored.Collection[connection]{
@@ -64,10 +62,17 @@ type connection struct {
 	// settlePasswords).
 	SetAside *rotatedPasswords `json:"set_aside,omitempty"`
 
-	Rotation       []string `json:"rotation,omitempty"`       // root_rotation_statements
-	NameTemplate   string   `json:"name_template,omitempty"`  // username_template
-	PlainNames     bool     `json:"plain_names,omitempty"`    // names of logins have only a-z, 0-9 and _
-	Authentication string   `json:"authentication,omitempty"` // password_authentication: scramSHA256, or empty for plain passwords
+	Rotation     []string `json:"rotation,omitempty"`      // root_rotation_statements
+	NameTemplate string   `json:"name_template,omitempty"` // username_template
+	PlainNames   bool     `json:"plain_names,omitempty"`   // names of logins have only a-z, 0-9 and _
+
+	// These say whether statements have passwords or their hashes (see hashing.go).
+	Authentication string `json:"authentication,omitempty"` // password_authentication: empty, scramSHA256 or plainText
+	// InsistsOnHashes is set unless the connection is older than the default of hashes.
+	InsistsOnHashes bool `json:"insists_on_hashes,omitempty"`
+	// SendsPlain means that the server of such an older connection has refused a hash since the connection was last written.
+	SendsPlain    bool         `json:"sends_plain,omitempty"`
+	hasFallenBack *atomic.Bool // the server has refused a hash, and SendsPlain is still to be stored; set by loaded
 
 	// These are the limits of the pool.
 	MaxOpen int `json:"max_open,omitempty"` // max_open_connections; 0 means DefaultMaxOpen
@@ -82,6 +87,8 @@ type connection struct {
 	Certificate string `json:"certificate,omitempty"`
 	Key         string `json:"key,omitempty"`
 	ServerName  string `json:"server_name,omitempty"`
+	// TLSDemand is empty if the connection has declined TLS, or is older than the default (see tls.go).
+	TLSDemand dialect.TLSDemand `json:"tls_demand,omitempty"`
 
 	// Options has the values of the dialects' own fields (see options.go). Its stored name is "redis" whatever the dialect is.
 	Options dialect.Options `json:"redis,omitempty"`
@@ -122,6 +129,7 @@ func (reg *registry) loadConnection(store backend.Store, name string) (*connecti
 // loaded converts a connection from its stored form.
 func (c *connection) loaded(reg *registry) {
 	c.dialects = reg
+	c.hasFallenBack = new(atomic.Bool)
 	if c.WrittenURL != "" {
 		c.URL, c.WrittenURL = c.WrittenURL, ""
 	}
@@ -165,8 +173,8 @@ func (c *connection) dialect() dialect.Dialect { return c.dialects.byPlugin[c.Pl
 func (c *connection) settings() *dialect.Connection {
 	return &dialect.Connection{
 		URL: c.URL, Username: c.Username, Password: c.Password, Passwords: c.knownPasswords(),
-		Hashed: c.hashed(), Replicas: c.Replicas,
-		TLS:     dialect.TLS{CA: c.CA, Certificate: c.Certificate, Key: c.Key, ServerName: c.ServerName},
+		Hashed: c.hashed(), Conceals: c.conceals(), FallBack: c.fallBack(), Replicas: c.Replicas,
+		TLS:     dialect.TLS{CA: c.CA, Certificate: c.Certificate, Key: c.Key, ServerName: c.ServerName, Demand: c.TLSDemand},
 		MaxOpen: c.maxOpen(), MaxIdle: c.maxIdle(), IdleTime: c.idleTime(), MaxLifetime: c.MaxLifetime,
 		Options: c.Options, Announced: c.announced(), NoDefaultCertificate: c.NoDefaultCertificate,
 	}
@@ -203,6 +211,9 @@ func (c *connection) level() uint32 {
 	}
 	if len(c.CA) > stored.MaxInline {
 		level = max(level, feature.LongCAs)
+	}
+	if c.addsTLS(c.TLSDemand) {
+		level = max(level, feature.DemandedTLS)
 	}
 	return level
 }

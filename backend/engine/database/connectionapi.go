@@ -60,6 +60,14 @@ func (c *connection) details() map[string]any {
 	maps.Copy(details, c.Sent.Details)
 	details["connection_url"] = maskURL(c.writtenURL())
 	c.showOptions(details)
+
+	// A tool that wrote tls=false back would decline the default. Terraform takes a missing field for false, which is what it expects.
+	if c.TLSDemand == dialect.TLSBeyondLoopback {
+		details[tlsDefaultField] = true
+		if details[tlsField] == false {
+			delete(details, tlsField)
+		}
+	}
 	return details
 }
 
@@ -120,16 +128,7 @@ func (c *connection) read(in *field.Reader) error {
 
 	c.readOptions(in)
 	c.Sent.read(in, c.dialect(), c.dialects.options)
-
-	switch method := in.String("password_authentication"); {
-	case !in.Has("password_authentication"):
-	case method == "", method == "password":
-		c.Authentication = ""
-	case method == scramSHA256:
-		c.Authentication = scramSHA256
-	default:
-		in.Failf("password_authentication: %q is not known: send password or scram-sha-256", field.CleanText(method))
-	}
+	c.readAuthentication(in)
 	return in.Err()
 }
 
@@ -165,7 +164,7 @@ func (c *connection) check(in *field.Reader) error {
 	if n := len(c.AllowedRoles); n > MaxAllowedRoles {
 		in.Failf("allowed_roles: %d entries, at most %d are allowed: use globs such as app-*", n, MaxAllowedRoles)
 	}
-	if _, ok := d.(dialect.Hasher); c.Authentication != "" && !ok {
+	if _, ok := d.(dialect.Hasher); c.hashed() && !ok {
 		in.Failf("password_authentication: only the PostgreSQL plugin takes %s", c.Authentication)
 	}
 	if _, err := c.clientAddress(); err != nil {

@@ -2,10 +2,12 @@ package database
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // connectionWrite is one request that creates or changes a connection.
@@ -66,11 +68,19 @@ func (w *connectionWrite) apply(ctx context.Context, c *connection, exists bool)
 	w.conn = c
 	w.isNew = !exists
 
+	// An older connection tries hashes again after each write, since its server may take them by now.
+	c.InsistsOnHashes = c.InsistsOnHashes || w.isNew
+	c.SendsPlain = false
+
 	// The new settings are first checked without the server.
 	if err := c.read(w.in); err != nil {
 		return err
 	}
+	c.readTLSDemand(w.in, &before)
 	if err := c.check(w.in); err != nil {
+		return err
+	}
+	if err := c.checkStoredTLS(); err != nil {
 		return err
 	}
 	if err := c.refuseIdleRestrictions(); err != nil {
@@ -119,6 +129,9 @@ func (w *connectionWrite) admit(ctx context.Context, before *connection) (err er
 	}
 
 	if err := w.req.RequireLevel(ctx, c.level()); err != nil {
+		if tooLow, ok := errors.AsType[*lease.Error](err); ok && c.addsTLS(c.TLSDemand) {
+			return tooLow.WithHint("older nodes would not use TLS here, so say what they should do: %s", c.tlsRemedy())
+		}
 		return err
 	}
 	w.scheduleAdvice, err = c.readSchedule(ctx, w.req, w.in)

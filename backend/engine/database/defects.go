@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/leasehold/leasehold/backend"
@@ -14,7 +15,7 @@ func (b *Backend) findDefects(store backend.Store) []backend.Defect {
 	return slices.Concat(b.connectionDefects(store), b.roleDefects(store), b.staticRoleDefects(store))
 }
 
-// connectionDefects reports the connections that refuseIdleRestrictions refuses.
+// connectionDefects reports the connections with settings that a new one could not have.
 func (b *Backend) connectionDefects(store backend.Store) (found []backend.Defect) {
 	names, _ := connections.Names(store)
 	for _, name := range names {
@@ -23,13 +24,23 @@ func (b *Backend) connectionDefects(store backend.Store) (found []backend.Defect
 			continue
 		}
 
-		if err := c.refuseIdleRestrictions(); err != nil {
-			found = append(found, backend.Defect{
-				Path: "config/" + name, What: "has a restriction that is not enforced", Remedy: err.Error(),
-			})
+		add := func(what, remedy string) {
+			found = append(found, backend.Defect{Path: connections.Prefix + name, What: what, Remedy: remedy})
+		}
+
+		if err := cmp.Or(c.refuseIdleRestrictions(), c.checkStoredTLS()); err != nil {
+			add("has a restriction that is not enforced", err.Error())
+		} else if c.sendsInClearUnasked() {
+			add("sends passwords to another machine without verified TLS",
+				"write tls=true, with tls_ca if the nodes do not trust the server's CA; or write tls=false to leave it so")
+		}
+
+		if c.SendsPlain {
+			add("sends passwords as text, which the server's log may keep, because the server refuses hashes",
+				"write password_authentication=plain to leave it so; or let the server take hashes, and write the connection again")
 		}
 	}
-	return append(found, b.textDefects(store)...)
+	return found
 }
 
 // unsafeStatements is the Defect.What of a role or a static role that checkStatements refuses.
@@ -75,5 +86,5 @@ func (b *Backend) staticRoleDefects(store backend.Store) (found []backend.Defect
 			found = append(found, backend.Defect{Path: staticRoles.Prefix + name, What: unsafeStatements, Remedy: err.Error()})
 		}
 	}
-	return found
+	return append(found, b.textDefects(store)...)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 
@@ -71,8 +70,8 @@ func (c *connection) failure(doing string, err error, made ...string) *lease.Err
 		e.Message = fmt.Sprintf("%s: %s", doing, dialect.Cause(c.dialect(), err))
 	}
 
-	// If the server could not be found or reached, a hint says what to check.
-	if network, ok := errors.AsType[*net.OpError](err); (ok && network.Op == "dial") || errors.As(err, new(*net.DNSError)) {
+	// If no connection could be opened, a hint says what to check.
+	if isUnreachable(err) || mayLackTLS(v, err) {
 		e.Hint = c.hintOfConnecting(err)
 	}
 

@@ -61,7 +61,7 @@ var commonFields = []field.Field{
 	{Name: "username_template", Optional: true, Kind: field.Text, Help: "The template for user names."},
 	{Name: "plain_usernames", ShownEmpty: true, Kind: field.Bool, Help: "Whether user names have only a-z, 0-9 and _."},
 	{Name: "password_authentication", Optional: true, Kind: field.Text,
-		Help: "How passwords are sent to PostgreSQL: password or scram-sha-256."},
+		Help: "What statements get: hashes where the server stores them (password), always verifiers (scram-sha-256), or plain text (plain)."},
 	{Name: "disable_escaping", Optional: true, Kind: field.Bool, Help: "Accepted and returned, but has no effect: " +
 		"the account needs no escaping."},
 	{Name: "password_policy", Kind: field.Text, Help: "The password policy for users and for rotate-root."},
@@ -106,9 +106,12 @@ func (reg *registry) connectionTables() (written, shown *field.Table) {
 		}
 	}
 
+	details = append(details, field.Field{Name: tlsDefaultField, Optional: true, Kind: field.Bool,
+		Help: "Whether servers beyond loopback are verified with TLS, unless another setting declines that."})
+
 	// An account inside connection_url counts as username and password when an access policy is checked.
 	written = written.With(options...).With(rotation.Fields...).WithImplied(reg.accountInURL).
-		Harmless("connection_details", "plugin_version", "running_plugin_version", "tls_skip_verify")
+		Harmless("connection_details", "plugin_version", "running_plugin_version", "tls_skip_verify", tlsDefaultField)
 	shown = shown.With(
 		field.Field{Name: "plugin_version", Kind: field.Text, Help: "Always empty."},
 		field.Field{Name: "connection_details", Kind: field.Object, Fields: field.NewTable(details...),

@@ -57,6 +57,9 @@ func (c *connection) hintOfConnecting(err error) string {
 	case class.Fault == dialect.NoSuchDatabase:
 		return "connection_url " + class.Fault + ": correct it, or create that at the server"
 
+	case mayLackTLS(class, err) && c.addsTLS(c.TLSDemand):
+		return "this connection requires TLS with a certificate that names the host: " + c.tlsRemedy()
+
 	// The drivers' errors for a wrong kind of server and for missing TLS are recognized by their texts.
 	case strings.Contains(err.Error(), "received unexpected message"):
 		return "this is not a PostgreSQL server: check the port in connection_url, and plugin_name"
@@ -69,7 +72,7 @@ func (c *connection) hintOfConnecting(err error) string {
 		return "send the CA of the server's certificate as tls_ca, and use a host name that the certificate has"
 
 	case strings.Contains(err.Error(), "server refused TLS") || strings.Contains(err.Error(), "server does not support TLS"):
-		return "the server has no TLS: turn it on there or, for a trial, leave TLS out of connection_url (sslmode=disable, tls=false)"
+		return "the server has no TLS: turn it on there or, for a trial, decline it in connection_url (sslmode=disable, tls=false)"
 
 	case network && dialledLoopback(err):
 		return hintUnreachable + "; in a container, localhost is that container, and under compose the host is host.docker.internal"
@@ -86,6 +89,17 @@ const hintUnreachable = "check the connection's host and port: the server must b
 // hintTooLarge is the hint for sqldb.ErrTooLarge.
 const hintTooLarge = "Leasehold closed the connection because the database returned more than 1 MiB: " +
 	"look for a statement that returns many rows or a large value"
+
+// isUnreachable reports whether err says that the server could not be found or reached.
+func isUnreachable(err error) bool {
+	network, ok := errors.AsType[*net.OpError](err)
+	return (ok && network.Op == "dial") || errors.As(err, new(*net.DNSError))
+}
+
+// mayLackTLS reports whether a connection has failed after the server was reached, and before that has sent an error of its own.
+func mayLackTLS(class dialect.ErrorClass, err error) bool {
+	return class.Handshake || (errors.As(err, new(*dialect.ConnectError)) && class.Code == "" && !isUnreachable(err))
+}
 
 // dialledLoopback reports whether err is the failure of a connection to the node's own machine.
 func dialledLoopback(err error) bool {

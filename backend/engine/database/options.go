@@ -117,15 +117,17 @@ func (c *connection) foreignOptions() (foreign []foreignOption) {
 		if other, ok := d.(dialect.Configurable); ok && d != c.dialect() {
 			options, products := other.Options()
 			for _, o := range options {
-				foreign = append(foreign, foreignOption{o, products})
+				if !o.Shared {
+					foreign = append(foreign, foreignOption{o, products})
+				}
 			}
 		}
 	}
 	return foreign
 }
 
-// refuseIdleRestrictions returns an error if the connection has a restriction of another dialect. An operator must not believe that
-// tls=true has an effect.
+// refuseIdleRestrictions returns an error if the connection has a restriction of another dialect. An operator must not believe that it
+// has an effect.
 func (c *connection) refuseIdleRestrictions() error {
 	for _, o := range c.foreignOptions() {
 		if o.Restriction != nil && c.Options[o.Key] != nil {

@@ -4,23 +4,11 @@ import (
 	"io"
 	"strings"
 
-	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/naming"
 )
 
 // passwordLen is the length of a password from newPassword, including its dash. The other characters have 136 bits of entropy.
 const passwordLen = 24
-
-// hashed reports whether statements get verifiers instead of passwords.
-func (c *connection) hashed() bool { return c.Authentication == scramSHA256 }
-
-// secretFor returns the text that replaces {{password}} in statements: the password or its verifier.
-func (c *connection) secretFor(random io.Reader, password string) (string, error) {
-	if hasher, ok := c.dialect().(dialect.Hasher); ok && c.hashed() {
-		return hasher.Verifier(random, password)
-	}
-	return password, nil
-}
 
 // newPassword returns a password that meets common rules: upper and lower case, digits, and a dash that is neither first nor
 // last.

@@ -59,7 +59,7 @@ func (s *asSent) read(in *field.Reader, d dialect.Dialect, options []dialect.Opt
 	// These values select the default, which a read would show differently.
 	keep("max_open_connections", 0, in.Int("max_open_connections", 0) == 0)
 	method := in.String("password_authentication")
-	keep("password_authentication", method, method != "" && method != scramSHA256)
+	keep("password_authentication", method, method == "password")
 
 	// A new username replaces an account that the earlier URL named.
 	if s.changesUsername(in) {

@@ -4,7 +4,6 @@ package database_test
 
 import (
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -23,84 +22,15 @@ func (m *mount) serverAdvice() string {
 	return strings.Join(resp.Advice, "\n")
 }
 
-func TestTheCheckWarnsWherePostgresLogsPasswords(t *testing.T) {
-	m := mountBefore(t, "postgres", dbtest.StartPostgresWith(t, "log_statement=none"))
-	m.connect(m.srv.Addr, nil)
-	m.role("app", nil)
-
-	for _, c := range []struct {
-		settings       []string
-		warned, logged bool
-	}{
-		{settings: nil},
-		{settings: []string{"log_statement = ddl"}, warned: true, logged: true},
-		{settings: []string{"log_min_duration_statement = 0"}, warned: true, logged: true},
-		{settings: []string{"log_min_duration_statement = '1h'"}, warned: true},
-		{settings: []string{"log_min_duration_sample = 0"}, warned: true, logged: true},
-		{settings: []string{"log_min_duration_sample = 0", "log_statement_sample_rate = 0"}},
-		{settings: []string{"log_transaction_sample_rate = 1"}, warned: true, logged: true},
-		{settings: []string{"debug_print_parse = on"}, warned: true, logged: true},
-		{settings: []string{"debug_print_rewritten = on"}, warned: true, logged: true},
-		{settings: []string{"log_duration = on"}},
-
-		// The server keeps the settings of an extension that is not loaded, but logs nothing.
-		{settings: []string{"pgaudit.log = 'ddl, FUNCTION'"}, warned: true},
-		{settings: []string{"pgaudit.log = 'all, -function'"}},
-		{settings: []string{"pgaudit.log = 'role'"}},
-	} {
-		m.srv.Exec(t, "ALTER ROLE "+usualAccount+" RESET ALL")
-		for _, setting := range c.settings {
-			m.srv.Exec(t, "ALTER ROLE "+usualAccount+" SET "+setting)
-		}
-
-		advice := m.serverAdvice()
-		if c.warned {
-			name, _, _ := strings.Cut(c.settings[0], " ")
-			wantPart(t, advice, "because of "+name+":")
-		} else if strings.Contains(advice, "log") {
-			t.Errorf("%q: got the warning %q, want none", c.settings, advice)
-		}
-
-		l := m.issue("app")
-		if got := strings.Contains(m.srv.Log(), l.password); got != c.logged {
-			t.Errorf("%q: the password is in the log: %v, want %v", c.settings, got, c.logged)
-		}
-	}
-}
-
-// The server of the tests logs every statement.
-func TestTheManualsConnectionsKeepPasswordsOutOfTheLog(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/engines/postgresql.md")
-	must(t, err)
-	const method = "scram-sha-256"
-	commands := regexp.MustCompile(`plugin_name=postgresql(.*\\\n)*.*`).FindAllString(string(page), -1)
-	if len(commands) == 0 {
-		t.Fatal("the page writes no connection")
-	}
-	for _, command := range commands {
-		wantPart(t, command, "password_authentication="+method)
-	}
-
+func TestTheCheckWarnsWherePostgresStoresMD5(t *testing.T) {
 	m := mountBefore(t, "postgres", dbtest.StartPostgres(t))
-	m.connect(m.srv.Addr, fields{"password_authentication": method})
-	if got := m.serverAdvice(); strings.Contains(got, "log") {
+	m.connect(m.srv.Addr, nil)
+	if got := m.serverAdvice(); strings.Contains(got, "server's log") {
 		t.Errorf("got the warning %q, want none", got)
 	}
-	m.write("rotate-root/main", nil)
-	m.role("app", nil)
-	m.issue("app").session()
 
-	verifiers := 0
-	for _, match := range regexp.MustCompile(`PASSWORD E?'([^']*)'`).FindAllStringSubmatch(m.srv.Log(), -1) {
-		if strings.HasPrefix(match[1], "SCRAM-SHA-256$") {
-			verifiers++
-		} else if match[1] != usualPassword { // the first one, which no longer works
-			t.Errorf("the log has the password %q", match[1])
-		}
-	}
-	if verifiers < 2 {
-		t.Errorf("got %d verifiers in the log, want the account's and the login's", verifiers)
-	}
+	m.srv.Exec(t, "ALTER ROLE "+usualAccount+" SET password_encryption = md5")
+	wantPart(t, m.serverAdvice(), "password_encryption is md5")
 }
 
 func TestTheCheckWarnsWhereTheGeneralLogGetsPasswords(t *testing.T) {
@@ -117,7 +47,6 @@ func TestTheCheckWarnsWhereTheGeneralLogGetsPasswords(t *testing.T) {
 			t.Errorf("%s: got the warning %q, and the password is in the log: %v", setting, advice, logged)
 		}
 	}
-	wantPart(t, m.serverAdvice(), "general_log")
 }
 
 // Aurora's readers have read_only=0.

@@ -288,7 +288,7 @@ func TestScramKeepsPasswordsOutOfTheLog(t *testing.T) {
 		t.Error("the log shows the rotated password of the account")
 	}
 
-	m.write("config/main", map[string]any{"password_authentication": "password"})
+	m.write("config/main", map[string]any{"password_authentication": "plain"})
 	l = m.issue("app")
 	if !strings.Contains(m.srv.Log(), l.password) {
 		t.Error("the log does not even show a plain password: this test proves nothing")

@@ -109,8 +109,10 @@ func (m *mysql8) forward(client io.Reader, server io.Writer) error {
 // alterPassword matches the statements that change an account's passwords. Its groups are the account, the new password and RETAIN.
 var alterPassword = regexp.MustCompile(`^ALTER USER (\S+) (?:IDENTIFIED BY ('.*')( RETAIN CURRENT PASSWORD)?|DISCARD OLD PASSWORD)$`)
 
-// translate returns the statement that MariaDB gets in the place of one for MySQL 8. It changes SELECT VERSION() and those about passwords.
+// translate returns the statement that MariaDB gets in the place of one for MySQL 8. It changes those about passwords, and those that
+// ask for the kind of server.
 func (m *mysql8) translate(text string) string {
+	text = strings.Replace(text, "/*M!100402 'M', */", "", 1)
 	match := alterPassword.FindStringSubmatch(text)
 	if text == "SELECT VERSION()" {
 		return "SELECT '8.4.0'"

@@ -29,7 +29,13 @@ type Connection struct {
 	// force, so a Server tries the others if one is refused.
 	Passwords []string
 
-	Hashed   bool     // statements get verifiers instead of passwords (see Hasher)
+	Hashed bool // the engine puts verifiers into statements, instead of passwords (see Hasher)
+	// Conceals makes the dialect replace a password in a statement by the hash that the server would store, so that no log has it.
+	Conceals bool
+	// FallBack, if it is set, allows the password itself at a server that refuses its hash, and is called once that has worked. Otherwise
+	// the error is ErrHashRefused.
+	FallBack func()
+
 	Replicas []string // further servers at which sessions are ended, as host:port
 	TLS      TLS
 	// NoDefaultCertificate withholds the client certificate that the driver finds on the node by itself.

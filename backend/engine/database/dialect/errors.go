@@ -21,6 +21,7 @@ type ErrorClass struct {
 	Locked        bool // the statement has waited too long for another session's lock
 	Busy          bool // a concurrent change of the same rows of the catalog: a retry may succeed
 	AtLimit       bool // too many connections, which may be the limit of one account
+	Handshake     bool // the handshake of TLS has failed; a dialect that returns ConnectError need not set it
 }
 
 // NoSuchDatabase is the ErrorClass.Fault for a database that does not exist. It is the only one that is also reported about a URL.
@@ -68,6 +69,10 @@ func Cause(d Dialect, err error) string {
 
 // ErrAbsent is the error for a login or account that does not exist.
 var ErrAbsent = errors.New("the login does not exist")
+
+// ErrHashRefused is the error if a server wants a password in the place of its hash (see Connection.Conceals).
+var ErrHashRefused error = &OperatorError{Err: errors.New("the server takes no hashed passwords, as when it checks their strength: " +
+	"to send them as text, which its log may keep, write the connection with password_authentication=plain")}
 
 // OperatorError is an error that an operator has to fix, such as one in the role's statements or in the permissions. Callers of the API
 // see its text.

@@ -20,6 +20,8 @@ type Option struct {
 	Key string
 	// Unset is a value that means the same as leaving the option out, although reads return it as it was sent; "" if there is none.
 	Unset string
+	// Shared means that the engine gives the option an effect in the other dialects too.
+	Shared bool
 }
 
 // IsUnset reports whether a text is the option's Unset.

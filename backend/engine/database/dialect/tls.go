@@ -8,6 +8,8 @@ import (
 	"fmt"
 
 	lru "github.com/hashicorp/golang-lru"
+
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // TLS has the TLS settings of a connection. The certificates and the key are in PEM.
@@ -16,6 +18,51 @@ type TLS struct {
 	Certificate string // the client certificate; "" for none
 	Key         string // the private key of Certificate
 	ServerName  string // the name that the server's certificate must have; "" for the host's
+
+	Demand TLSDemand
+}
+
+// TLSDemand says at which servers a connection uses verified TLS without being told so by its other settings. The zero value demands
+// nothing. Connections store it.
+type TLSDemand string
+
+const (
+	// TLSBeyondLoopback covers the servers of other machines. It yields to a mode in the URL.
+	TLSBeyondLoopback TLSDemand = "beyond-loopback"
+	// TLSEverywhere covers every server that has a host, whatever the URL says.
+	TLSEverywhere TLSDemand = "everywhere"
+)
+
+// Covers reports whether the demand applies to a host.
+func (d TLSDemand) Covers(host string) bool {
+	return d == TLSEverywhere || (d == TLSBeyondLoopback && !dial.IsLoopback(host))
+}
+
+// TLSVerifier is a Dialect that meets a TLSDemand.
+type TLSVerifier interface {
+	// VerifiesTLS reports whether c uses verified TLS, and no less with any server beyond loopback. It is false if c is invalid.
+	VerifiesTLS(c *Connection) bool
+	// TLSRemedy says how to name the CA, and how to decline, in fields that Terraform's provider has.
+	TLSRemedy() string
+}
+
+// TLSServer is one way in which a driver may reach a server.
+type TLSServer struct {
+	Host   string
+	Config *tls.Config // nil if TLS is not required
+}
+
+// AreVerified computes TLSVerifier.VerifiesTLS from all the ways of a connection.
+func AreVerified(servers []TLSServer) (verified bool) {
+	for _, server := range servers {
+		switch {
+		case server.Config != nil && !server.Config.InsecureSkipVerify:
+			verified = true
+		case !dial.IsLoopback(server.Host):
+			return false
+		}
+	}
+	return verified
 }
 
 // maxParsed is the number of different CA bundles, and of key pairs, that are cached. Connections with a large bundle mostly share it.

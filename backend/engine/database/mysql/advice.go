@@ -35,7 +35,7 @@ func (s *server) ServerAdvice(ctx context.Context, _ []dialect.Role) (advice []d
 
 	// SHOW leaves out the names that a server does not know, where SELECT would fail.
 	queries := []string{
-		"SHOW GLOBAL VARIABLES WHERE Variable_name IN ('version', 'general_log', 'log_raw', " +
+		"SHOW GLOBAL VARIABLES WHERE Variable_name IN ('general_log', 'log_raw', " +
 			"'group_replication_group_name', 'group_replication_group_seeds', 'group_replication_local_address')",
 		"SHOW GLOBAL STATUS LIKE 'wsrep_cluster_size'",
 	}
@@ -70,11 +70,10 @@ func (s *server) ServerAdvice(ctx context.Context, _ []dialect.Role) (advice []d
 
 // adviceFor returns the advice for a server with these variables, at a connection with so many replicas.
 func adviceFor(values map[string]string, replicas int) (advice []string) {
-	// MySQL removes passwords from what it logs, unless log_raw is set. MariaDB never does.
-	verbatim := strings.Contains(values["version"], "MariaDB") || values["log_raw"] == "ON"
-	if values["general_log"] == "ON" && verbatim {
-		advice = append(advice, "passwords end up in the server's log, because of general_log: "+
-			"turn it off, and then rotate the connection's password and those of its static roles")
+	// MySQL removes passwords from what it logs, unless log_raw is set. MariaDB gets hashes.
+	if values["general_log"] == "ON" && values["log_raw"] == "ON" {
+		advice = append(advice, "passwords end up in the server's log, because of general_log and log_raw: "+
+			"turn one off, and then rotate the connection's password and those of its static roles")
 	}
 
 	// The nodes may be listed under any of their addresses, so only their number can be compared. One of them is in the URL.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
@@ -22,6 +23,7 @@ const pinSettings = "SET SESSION autocommit = 1, sql_select_limit = 184467440737
 // connector opens sessions that have pinned settings, and that are killed if a statement is abandoned.
 type connector struct {
 	driver.Connector
+	settings  *dialect.Connection
 	abandoned *abandonedSessions // shared by the connectors of a pool
 }
 
@@ -136,7 +138,7 @@ func (c *conn) identify(ctx context.Context) error {
 
 // ExecContext implements driver.ExecerContext.
 func (c *conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
-	result, err := c.driverConn.ExecContext(ctx, query, args)
+	result, err := c.execConcealed(ctx, query, args)
 	c.busy = !c.IsValid()
 	return result, err
 }

@@ -10,7 +10,6 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -109,21 +108,7 @@ func (d Dialect) config(c *dialect.Connection) (*gomysql.Config, error) {
 	if config.Timeout == 0 || config.Timeout > dialect.ConnectTimeout {
 		config.Timeout = dialect.ConnectTimeout
 	}
-
-	// The connection's own TLS settings, if it has any, take the place of those in the URL.
-	host, _, err := net.SplitHostPort(config.Addr)
-	if err != nil {
-		host = config.Addr
-	}
-	tlsConfig, err := c.TLS.Config(host)
-	if err != nil {
-		return nil, err
-	}
-	if tlsConfig != nil {
-		config.TLS = tlsConfig
-		config.AllowFallbackToPlaintext = false
-	}
-	return config, nil
+	return config, secure(c, config)
 }
 
 // dialConfig is config for connecting.
@@ -172,7 +157,7 @@ func (d Dialect) openPool(c *dialect.Connection, config *gomysql.Config) (*sql.D
 		if err != nil {
 			return nil, errURL
 		}
-		connectors = append(connectors, connector{Connector: plain, abandoned: abandoned})
+		connectors = append(connectors, connector{Connector: plain, settings: c, abandoned: abandoned})
 	}
 	return sqldb.Open(c, d, connectors), nil
 }

@@ -18,16 +18,7 @@ import (
 func (d Dialect) openReplicas(c *dialect.Connection, config *gomysql.Config) (sqldb.Replicas, error) {
 	var list sqldb.Replicas
 	for _, addr := range c.Replicas {
-		replicaConfig := config.Clone()
-		replicaConfig.Net = "tcp"
-		replicaConfig.Addr = addr
-
-		// The certificate must be for the replica's own host, unless the connection names one for all servers.
-		if replicaConfig.TLS != nil && c.TLS.ServerName == "" {
-			replicaConfig.TLS.ServerName, _, _ = dialect.SplitAddress(addr)
-		}
-
-		db, err := d.openPool(c, replicaConfig)
+		db, err := d.openPool(c, configAt(c, config, addr))
 		if err != nil {
 			return list, err
 		}

@@ -138,7 +138,7 @@ func (Dialect) MayNameAccount(string) bool { return true }
 // TakesFromNode implements dialect.NodeUser. A server can log a session on a Unix socket in by the node's user, without a password.
 func (d Dialect) TakesFromNode(c *dialect.Connection) []dialect.Borrowed {
 	config, err := d.config(c)
-	if err != nil || strings.HasPrefix(config.Net, "tcp") {
+	if err != nil || !isSocket(config) {
 		return nil
 	}
 	return []dialect.Borrowed{{What: "the nodes' socket", Which: config.Addr, Instead: "write the address as tcp(host:3306)"}}

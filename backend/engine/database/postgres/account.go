@@ -9,8 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
-	"unicode"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -22,8 +20,10 @@ import (
 
 // accountSession is the dialect.Session of PostgreSQL.
 type accountSession struct {
-	conn *pgconn.PgConn
-	name string // the account that has logged in; set by Identify
+	conn     *pgconn.PgConn
+	settings *dialect.Connection
+	password string // the password with which the session has logged in
+	name     string // the account that has logged in; set by Identify
 	// secret is what Restore sets as the password. If possible it is the very verifier that the server had: a pooler that has a copy of it
 	// cannot log in with another verifier of the same password.
 	secret string
@@ -51,7 +51,7 @@ func (d Dialect) LogIn(ctx context.Context, dialer dial.Dialer, c *dialect.Conne
 	if err != nil {
 		return nil, err
 	}
-	return &accountSession{conn: conn, secret: received.secret(password)}, nil
+	return &accountSession{conn: conn, settings: c, password: password, secret: received.secret(password)}, nil
 }
 
 // handshake records the first bytes that a server sends.
@@ -71,7 +71,7 @@ var scramChallenge = regexp.MustCompile(`,s=([A-Za-z0-9+/=]+),i=([0-9]{1,7})`)
 func (h handshake) secret(password string) string {
 	// Without SCRAM there is no salt. If SASLprep may change the password, the verifier might have been derived from another text.
 	m := scramChallenge.FindSubmatch(h)
-	if m == nil || strings.ContainsFunc(password, func(r rune) bool { return r > unicode.MaxASCII && !survivesSASLprep(r) }) {
+	if m == nil || mayBeNormalized(password) {
 		return password
 	}
 
@@ -128,8 +128,20 @@ var namesCurrentRole = regexp.MustCompile(`(?i)\b(current_user|current_role|sess
 // Change implements dialect.Session. It runs the steps in one transaction. It then begins another, so that a pooler keeps the session's
 // connection to the server: the pooler may be unable to open a new one.
 func (a *accountSession) Change(ctx context.Context, steps []string, secret string) (changed bool, advice []string, err error) {
+	err = withVerifiers(a.settings, secret, func(h *concealer) error {
+		changed, err = a.change(ctx, h, steps, secret)
+		return err
+	})
+	return changed, nil, err
+}
+
+// change is one attempt of Change.
+func (a *accountSession) change(ctx context.Context, h *concealer, steps []string, secret string) (changed bool, err error) {
+	if err := a.leaveFailedTransaction(ctx); err != nil {
+		return false, err
+	}
 	if err := a.lock(ctx); err != nil {
-		return false, nil, err
+		return false, err
 	}
 
 	if len(steps) == 0 {
@@ -140,18 +152,29 @@ func (a *accountSession) Change(ctx context.Context, steps []string, secret stri
 	// operator's statements keep the role that the session has taken, since they may need its rights.
 	if steps[0] == a.setPassword(secret) || slices.ContainsFunc(steps, namesCurrentRole.MatchString) {
 		if _, err := run(ctx, a.conn, asItself...); err != nil {
-			return false, nil, err
+			return false, err
 		}
 	}
 
+	if steps, err = h.conceal(ctx, a.conn, steps); err != nil {
+		return false, err
+	}
 	results, err := run(ctx, a.conn, append(slices.Clone(steps), "COMMIT", beginWrite, pinSettings)...)
 	if err == nil {
-		return true, nil, nil
+		return true, nil
 	}
 
 	// If the server has refused one of the steps, nothing was committed. After any other failure, the password may have changed.
 	refused := errors.As(err, new(*pgconn.PgError)) && !a.conn.IsClosed() && len(results) <= len(steps)
-	return !refused, nil, stepError(err, results, len(steps))
+	return !refused, stepError(err, results, len(steps))
+}
+
+// leaveFailedTransaction ends the transaction of an attempt that the server has refused, if there is one.
+func (a *accountSession) leaveFailedTransaction(ctx context.Context) (err error) {
+	if a.conn.TxStatus() == 'E' {
+		_, err = run(ctx, a.conn, "ROLLBACK")
+	}
+	return err
 }
 
 // lock begins the transaction of a change, and takes the account's lock. If the account may read its stored verifier, it
@@ -172,16 +195,26 @@ func (a *accountSession) lock(ctx context.Context) error {
 
 // Restore implements dialect.Session.
 func (a *accountSession) Restore(ctx context.Context) error {
-	// After a Change, the session is in a transaction. A new session is idle, and takes the lock first, so that it waits for a change that
-	// a lost session may still be making.
-	if a.conn.TxStatus() == 'I' {
-		if _, err := begin(ctx, a.conn, lockName("rotate-root of "+a.name)); err != nil {
+	// If the verifier that the server had is not known, secret is the password.
+	return withVerifiers(a.settings, a.password, func(h *concealer) error {
+		if err := a.leaveFailedTransaction(ctx); err != nil {
 			return err
 		}
-	}
 
-	_, err := run(ctx, a.conn, append(slices.Clone(asItself), a.setPassword(a.secret), "COMMIT")...)
-	return err
+		// After a Change, the session is in a transaction. A new session is idle, and takes the lock first, so that it waits for a change
+		// that a lost session may still be making.
+		if a.conn.TxStatus() == 'I' {
+			if _, err := begin(ctx, a.conn, lockName("rotate-root of "+a.name)); err != nil {
+				return err
+			}
+		}
+
+		steps, err := h.conceal(ctx, a.conn, []string{a.setPassword(a.secret)})
+		if err == nil {
+			_, err = run(ctx, a.conn, slices.Concat(asItself, steps, []string{"COMMIT"})...)
+		}
+		return err
+	})
 }
 
 // setPassword returns the statement that gives the account a password or a verifier.

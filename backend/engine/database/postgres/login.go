@@ -51,19 +51,24 @@ func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []strin
 		return nil, err
 	}
 
-	// The function runs again after a conflict in the catalog, so it resets what it records.
+	// The attempt runs again after a conflict in the catalog, or after a refused verifier, so it resets what it records.
 	refused := false
 	var heard privilegeWarnings
-	err = s.transact(ctx, l.Name, oidOf(l.Name), func(conn *pgconn.PgConn, found string) error {
-		todo := steps
-		checks := []string{validUntil(l.Name, l.Expiration()), requireLogin(l.Name)}
+	attempt := func(conn *pgconn.PgConn, h *concealer, exists bool) error {
 		refused = false
 		defer heard.listen(conn)()
 
 		// A login that exists already may have been blocked by hand, and stays so.
-		if found != "" {
-			checks = checks[:1]
+		todo := steps
+		checks := []string{validUntil(l.Name, l.Expiration()), requireLogin(l.Name)}
+		if exists {
 			todo = []string{"ALTER ROLE " + syntax.QuoteName(l.Name) + " PASSWORD " + syntax.QuoteText(l.Secret)}
+			checks = checks[:1]
+		}
+
+		todo, err := h.conceal(ctx, conn, todo)
+		if err != nil {
+			return err
 		}
 
 		// The server responds to the COMMIT of a failed transaction with ROLLBACK, and not with an error.
@@ -76,9 +81,13 @@ func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []strin
 			err = creationError(err, results, len(todo))
 
 			// The rollback statements must not run for a login that existed before.
-			refused = found == ""
+			refused = !exists
 		}
 		return discardChanged(sqldb.Statements(l), err)
+	}
+
+	err = withVerifiers(s.conn, l.Secret, func(h *concealer) error {
+		return s.transact(ctx, l.Name, oidOf(l.Name), func(conn *pgconn.PgConn, oid string) error { return attempt(conn, h, oid != "") })
 	})
 
 	// A conflict with another transaction is not a refusal of the statements.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"strings"
 	"unicode"
 
 	"golang.org/x/text/unicode/norm"
@@ -85,6 +86,11 @@ func (Dialect) CheckPassword(password string, scripts []dialect.Script) error {
 		return errors.New("PostgreSQL would mistake it for a password hash")
 	}
 	return sqldb.CheckPassword(password, scripts)
+}
+
+// mayBeNormalized reports whether SASLprep may change a password.
+func mayBeNormalized(password string) bool {
+	return strings.ContainsFunc(password, func(r rune) bool { return r > unicode.MaxASCII && !survivesSASLprep(r) })
 }
 
 // survivesSASLprep reports whether the preparation of passwords for SCRAM (RFC 4013) keeps a character, whatever its neighbors are.

@@ -218,36 +218,6 @@ func (d Dialect) config(c *dialect.Connection) (*pgx.ConnConfig, error) {
 	return config, d.secure(c, config)
 }
 
-// secure gives the connection's TLS settings priority over those of the URL: with a CA, a certificate or a server name, TLS is required and
-// the server's name is checked.
-func (Dialect) secure(c *dialect.Connection, config *pgx.ConnConfig) error {
-	settings, err := c.TLS.Config(config.Host)
-	if err != nil || settings == nil {
-		return err
-	}
-
-	// With direct negotiation, the server demands ALPN.
-	if config.SSLNegotiation == "direct" {
-		settings.NextProtos = []string{"postgresql"}
-	}
-	config.TLSConfig = settings
-
-	// The fallbacks for the first host only differ in their use of TLS, and are dropped. Those for other hosts get the same settings.
-	var fallbacks []*pgconn.FallbackConfig
-	for _, f := range config.Fallbacks {
-		if f.Host != config.Host || f.Port != config.Port {
-			f.TLSConfig, err = c.TLS.Config(f.Host)
-			if err != nil {
-				return err
-			}
-			f.TLSConfig.NextProtos = settings.NextProtos
-			fallbacks = append(fallbacks, f)
-		}
-	}
-	config.Fallbacks = fallbacks
-	return nil
-}
-
 // dialConfig is like config, but the result connects through dialer. The driver sends its cancel requests the same way.
 func (d Dialect) dialConfig(dialer dial.Dialer, c *dialect.Connection) (*pgx.ConnConfig, error) {
 	config, err := d.config(c)

@@ -51,6 +51,7 @@ func configAt(c *dialect.Connection, config *pgx.ConnConfig, host string, port u
 	out.Port = port
 	out.TLSConfig = ways[0].TLSConfig
 	out.Fallbacks = ways[1:]
+	meetDemand(c, out)
 
 	// The host may be a standby, which target_session_attrs would refuse.
 	out.ValidateConnect = nil

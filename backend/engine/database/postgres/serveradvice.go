@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -22,7 +21,7 @@ var _ dialect.ServerAdviser = (*server)(nil)
 // ServerAdvice implements dialect.ServerAdviser.
 func (s *server) ServerAdvice(ctx context.Context, roles []dialect.Role) (advice []dialect.Advice, err error) {
 	steps := []func(*adviser, context.Context) error{
-		(*adviser).checkPgpool, (*adviser).checkLogging, (*adviser).checkSlots, (*adviser).checkStandbys,
+		(*adviser).checkPgpool, (*adviser).checkEncryption, (*adviser).checkSlots, (*adviser).checkStandbys,
 		(*adviser).checkCreateRole, (*adviser).checkGroups,
 	}
 
@@ -82,38 +81,19 @@ func (a *adviser) checkPgpool(ctx context.Context) error {
 	return nil
 }
 
-// loggingQuery selects the settings with which the server logs statements that set a password. It asks the account's own session, since
-// they can differ for each account and database. A setting that the server does not have is NULL.
-//
-// It leaves out that statements are logged when they fail, which every server does by default. pgAudit removes the password from CREATE
-// ROLE and ALTER ROLE, but not from a DO block, which is in its class "function".
-const loggingQuery = `SELECT name FROM (VALUES
-	('log_statement', current_setting('log_statement') <> 'none'),
-	('log_min_duration_statement', current_setting('log_min_duration_statement') <> '-1'),
-	('log_min_duration_sample', current_setting('log_min_duration_sample', true) <> '-1'
-		AND current_setting('log_statement_sample_rate', true) <> '0'),
-	('log_transaction_sample_rate', current_setting('log_transaction_sample_rate', true) <> '0'),
-	('debug_print_parse', current_setting('debug_print_parse') = 'on'),
-	('debug_print_rewritten', current_setting('debug_print_rewritten') = 'on'),
-	('pgaudit.log', current_setting('pgaudit.log', true) ~* '(^|[ ,])(all|function)'
-		AND current_setting('pgaudit.log', true) !~* '-function')
-	) settings (name, logs) WHERE logs`
-
-// checkLogging warns if passwords can end up in the server's log.
-func (a *adviser) checkLogging(ctx context.Context) error {
-	// With verifiers, the statements contain no passwords.
-	if a.server.conn.Hashed {
+// checkEncryption warns if the server gets passwords as text, because its clients may know only MD5. A hash of that kind would be no
+// better in a log, since it is enough to log in.
+func (a *adviser) checkEncryption(ctx context.Context) error {
+	if !a.server.conn.Conceals {
 		return nil
 	}
 
-	results, err := query(ctx, a.conn, loggingQuery)
-	if value(results) == "" {
-		return err
+	storesSCRAM, err := storesVerifiers(ctx, a.conn, nil)
+	if err == nil && !storesSCRAM {
+		a.warn("passwords can end up in the server's log, because its password_encryption is md5: " +
+			"if all clients know SCRAM, write the connection with password_authentication=scram-sha-256")
 	}
-
-	a.warn("passwords can end up in the server's log, because of " + sqldb.Brief(strings.Join(firstColumn(results[0]), ", "), 200) +
-		": write the connection with password_authentication=scram-sha-256, and then rotate its password and those of its static roles")
-	return nil
+	return err
 }
 
 // slotsQuery selects whether the server keeps slots for the account that other clients cannot take, the account's name, the sum of the

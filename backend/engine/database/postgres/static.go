@@ -25,6 +25,11 @@ func (s *server) Inspect(ctx context.Context, username string) (twoPasswords boo
 
 // SetPassword implements dialect.Accounts. It makes the change in one transaction, which holds the account's lock.
 func (s *server) SetPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	return withVerifiers(s.conn, change.Secret, func(h *concealer) error { return s.setPassword(ctx, h, change) })
+}
+
+// setPassword is one attempt of SetPassword.
+func (s *server) setPassword(ctx context.Context, h *concealer, change *dialect.PasswordChange) error {
 	steps := change.Steps
 	if len(steps) == 0 {
 		steps = []string{"ALTER ROLE " + syntax.QuoteName(change.Username) + " PASSWORD " + syntax.QuoteText(change.Secret)}
@@ -34,6 +39,11 @@ func (s *server) SetPassword(ctx context.Context, change *dialect.PasswordChange
 	return s.transactAfter(ctx, first, func(conn *pgconn.PgConn, oid string) error {
 		if oid == "" {
 			return dialect.ErrAbsent
+		}
+
+		steps, err := h.conceal(ctx, conn, steps)
+		if err != nil {
+			return err
 		}
 
 		// On a deposed leader this fails, and nothing is sent.

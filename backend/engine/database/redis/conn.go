@@ -39,11 +39,16 @@ func (n *node) connect(ctx context.Context, account Account) (*conn, *Error) {
 	addr := n.addr
 	config := n.config.TLS
 	socket, err := n.config.Dialer.Dial(ctx, "tcp", addr, dial.Options{Check: n.checkAddr})
-	if err == nil && config != nil {
-		socket, err = handshake(ctx, socket, addr, config)
-	}
 	if err != nil {
 		return nil, transportError(addr, err)
+	}
+
+	if config != nil {
+		if socket, err = handshake(ctx, socket, addr, config); err != nil {
+			failure := transportError(addr, err)
+			failure.inHandshake = true
+			return nil, failure
+		}
 	}
 
 	silence()

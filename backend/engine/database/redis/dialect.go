@@ -90,7 +90,9 @@ func (Dialect) Classify(err error) dialect.ErrorClass {
 	if !ok {
 		return dialect.ErrorClass{}
 	}
-	return dialect.ErrorClass{Reason: e.Error(), Login: e.Kind == Login, Permanent: e.Kind == Login || e.Kind == Refused}
+	return dialect.ErrorClass{
+		Reason: e.Error(), Login: e.Kind == Login, Permanent: e.Kind == Login || e.Kind == Refused, Handshake: e.inHandshake,
+	}
 }
 
 // KeepsNodes implements dialect.Distributed. The topology, the name of the primary and at least one address must stay the same, so servers

@@ -32,6 +32,8 @@ type Error struct {
 	Kind     Kind
 	Reason   string // what has happened, and the remedy if there is one
 	noEffect bool   // the call has changed nothing: its commands were not sent, or were refused
+
+	inHandshake bool // the node was reached, and TLS has failed
 }
 
 func (e *Error) Error() string { return e.Addr + ": " + e.Reason }

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -33,9 +32,12 @@ var options = []dialect.Option{
 		"if Sentinels or a cluster announce nodes, those now get the account's password in any network"),
 	option("gone_nodes", "gone", field.Strings, "nodes that revocations do not wait for, as host:port."),
 	option("persistence", "persistence", field.Text, "how nodes save their users: none, aclfile or rewrite."),
-	restricting(option("tls", "tls", field.Bool, "whether to use TLS."),
-		"passwords now go to the servers unencrypted, unless connection_url asks for TLS"),
-	option("insecure_tls", "insecure", field.Bool, "whether to accept any certificate."),
+	{Key: "tls", Shared: true, Field: field.Field{
+		Name: "tls", Optional: true, ShownEmpty: true, Kind: field.Bool,
+		Help:        "Whether to use verified TLS; by default, a new connection does beyond loopback.",
+		Restriction: field.Restricts("passwords now go to the servers unencrypted, unless connection_url asks for TLS"),
+	}},
+	option("insecure_tls", "insecure", field.Bool, "whether to accept any certificate; without tls, it declines TLS."),
 	// Terraform's provider sends the text "0" by default.
 	{Key: "ca", Unset: "0", Field: field.Field{
 		Name: "ca_cert", Optional: true, ShownEmpty: true, Kind: field.Text, PEM: true, Help: "Redis: trusted CA certificates, in PEM.",
@@ -119,7 +121,7 @@ func (s *settings) config() (config Config, err error) {
 		return config, err
 	}
 
-	config.TLS, err = s.tlsConfig()
+	config.TLS, err = s.tlsConfig(&config)
 	return config, err
 }
 
@@ -203,34 +205,4 @@ func networks(list []string) (prefixes []netip.Prefix, err error) {
 		prefixes = append(prefixes, prefix.Masked())
 	}
 	return prefixes, nil
-}
-
-// tlsConfig returns the configuration for TLS, or nil if that is off. It refuses certificates without TLS: the password would be sent
-// unencrypted although the connection looks protected.
-func (s *settings) tlsConfig() (*tls.Config, error) {
-	with := s.conn.TLS
-	with.CA = strings.TrimSpace(with.CA)
-
-	// The certificates of ca_cert are added to those of tls_ca. Together they are limited to dialect.MaxPEM, because the feature level that
-	// a longer bundle needs is checked only for tls_ca.
-	if s.CA != "" {
-		if with.CA = strings.TrimSpace(s.CA + "\n" + with.CA); len(with.CA) > dialect.MaxPEM {
-			return nil, fmt.Errorf("ca_cert: may have at most %d bytes of PEM: send a longer bundle as tls_ca, and clear ca_cert", dialect.MaxPEM)
-		}
-	}
-
-	config, err := with.Config("")
-	switch on := s.TLS || strings.HasPrefix(s.conn.URL, "rediss:") || strings.HasPrefix(s.conn.URL, "valkeys:"); {
-	case err != nil:
-		return nil, errors.New(strings.Replace(err.Error(), "tls_ca", "ca_cert", 1))
-	case !on && config != nil:
-		return nil, errors.New("tls: it is off, so certificates and tls_server_name would not be used: send tls=true, or clear them")
-	case !on:
-		return nil, nil
-	case config == nil:
-		config = &tls.Config{MinVersion: tls.VersionTLS12}
-	}
-
-	config.InsecureSkipVerify = s.Insecure
-	return config, nil
 }

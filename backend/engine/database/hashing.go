@@ -1,0 +1,70 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/field"
+)
+
+// These are the values of connection.Authentication. With the empty one, the dialect puts a hash wherever the server would store that
+// hash anyway. Terraform's provider always sends "password", so that means the same.
+const (
+	scramSHA256 = "scram-sha-256" // every {{password}} is a verifier
+	plainText   = "plain"         // every {{password}} is the password
+)
+
+// readAuthentication applies password_authentication.
+func (c *connection) readAuthentication(in *field.Reader) {
+	switch method := in.String("password_authentication"); {
+	case !in.Has("password_authentication"):
+	case method == "", method == "password":
+		c.Authentication = ""
+	case method == scramSHA256, method == plainText:
+		c.Authentication = method
+	default:
+		in.Failf("password_authentication: %q is not known: send password, scram-sha-256 or plain", field.CleanText(method))
+	}
+}
+
+// hashed reports whether statements get verifiers instead of passwords.
+func (c *connection) hashed() bool { return c.Authentication == scramSHA256 }
+
+// secretFor returns the text that replaces {{password}} in statements: the password or its verifier.
+func (c *connection) secretFor(random io.Reader, password string) (string, error) {
+	if hasher, ok := c.dialect().(dialect.Hasher); ok && c.hashed() {
+		return hasher.Verifier(random, password)
+	}
+	return password, nil
+}
+
+// conceals returns dialect.Connection.Conceals.
+func (c *connection) conceals() bool { return c.Authentication == "" && !c.SendsPlain }
+
+// fallBack returns dialect.Connection.FallBack. A connection that has worked with plain text must go on working.
+func (c *connection) fallBack() func() {
+	if c.InsistsOnHashes || c.hasFallenBack == nil {
+		return nil
+	}
+	return func() { c.hasFallenBack.Store(true) }
+}
+
+// noteFallBack stores that the connection's server has refused hashes, if it has. Later statements then have the passwords at once, and
+// "operator diagnose" fails.
+func (c *connection) noteFallBack(ctx context.Context, store backend.Store, name string) {
+	if !c.hasFallenBack.Swap(false) {
+		return
+	}
+
+	// After an error, the next password is refused as a hash again, and noted then.
+	_ = c.dialects.updateConnection(ctx, store, name, func(stored *connection, exists bool) error {
+		if !exists || stored.address() != c.address() {
+			return errors.New("the connection no longer leads to that server")
+		}
+		stored.SendsPlain = true
+		return nil
+	})
+}

@@ -1,0 +1,110 @@
+package mysql
+
+import (
+	"context"
+	"crypto/sha512"
+	"database/sql/driver"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"filippo.io/edwards25519"
+	gomysql "github.com/go-sql-driver/mysql"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+)
+
+// MariaDB writes statements to its logs as they were sent, also to the binary log. So each statement that sets a password gets the hash
+// that the server would have made of it. MySQL removes passwords from its logs itself.
+
+// errNotAHash is the error code for a hash that does not suit the account's plugin.
+const errNotAHash = 1372
+
+// execConcealed runs a statement with hashes in place of its passwords.
+func (c *conn) execConcealed(ctx context.Context, statement string, args []driver.NamedValue) (driver.Result, error) {
+	settings := c.connector.settings
+	concealed := statement
+	if c.state.mariadb && settings.Conceals {
+		concealed = replacePasswords(statement)
+	}
+
+	result, err := c.driverConn.ExecContext(ctx, concealed, args)
+	if concealed == statement || !refusesHash(err) {
+		return result, err
+	}
+
+	if settings.FallBack == nil {
+		// The server has responded, so its error must stay one with a code. The code that it has sent would mean "try again later".
+		return nil, fmt.Errorf("%w: %w", dialect.ErrHashRefused, &gomysql.MySQLError{Number: errNotAHash, Message: err.Error()})
+	}
+	result, err = c.driverConn.ExecContext(ctx, statement, args)
+	if err == nil {
+		settings.FallBack()
+	}
+	return result, err
+}
+
+// refusesHash reports whether the server wants a password itself, as it does once a plugin validates passwords. The code for that is also
+// the one of a read-only server.
+func refusesHash(err error) bool {
+	e, ok := errors.AsType[*gomysql.MySQLError](err)
+	return ok && (e.Number == errNotAHash || (e.Number == errReadOnly && strings.Contains(e.Message, "password-validation")))
+}
+
+// quotedText matches a text in single or double quotes.
+const quotedText = `(?:'(?:[^'\\]|''|\\.)*'|"(?:[^"\\]|""|\\.)*")`
+
+// passwordClauses matches the clauses that take a password. It matches texts, names and comments too, so that no clause is found inside
+// them. The groups are: IDENTIFIED BY and its password; a plugin's clause and the plugin's name; the password in PASSWORD().
+var passwordClauses = regexp.MustCompile(`(?is)` +
+	`(\bIDENTIFIED\s+BY\s*)(` + quotedText + `)` +
+	`|(\b(?:VIA|WITH|OR)\s+['"\x60]?(\w+)['"\x60]?\s+(?:USING|AS)\s+)?\bPASSWORD\s*\(\s*(` + quotedText + `)\s*\)` +
+	`|` + quotedText + `|\x60[^\x60]*\x60|(?:#|--\s)[^\n]*|/\*\*/|/\*(?:[^!M]|M[^!]).*?\*/`)
+
+// replacePasswords returns a statement with hashes in place of the passwords whose plugins have a known hash.
+func replacePasswords(statement string) string {
+	// Most statements have no such clause, and some are long.
+	if upper := strings.ToUpper(statement); !strings.Contains(upper, "IDENTIFIED") && !strings.Contains(upper, "PASSWORD") {
+		return statement
+	}
+
+	return passwordClauses.ReplaceAllStringFunc(statement, func(clause string) string {
+		m := passwordClauses.FindStringSubmatch(clause)
+		identifiedBy, pluginClause, plugin := m[1], m[3], strings.ToLower(m[4])
+
+		password, isKnown := unquote(m[2] + m[5])
+		switch {
+		case !isKnown:
+			return clause
+		case identifiedBy != "":
+			return "IDENTIFIED BY PASSWORD '" + nativeHash(password) + "'"
+		case plugin == "", plugin == "mysql_native_password":
+			return pluginClause + "'" + nativeHash(password) + "'"
+		case plugin == "ed25519":
+			return pluginClause + "'" + ed25519Key(password) + "'"
+		}
+		return clause
+	})
+}
+
+// unquote returns the content of a quotedText. isKnown is false if there is none, or if it has a backslash, whose meaning depends on
+// sql_mode. No generated password has one.
+func unquote(quoted string) (text string, isKnown bool) {
+	if len(quoted) <= 2 || strings.Contains(quoted, `\`) {
+		return "", false
+	}
+
+	quote := quoted[:1]
+	return strings.ReplaceAll(quoted[1:len(quoted)-1], quote+quote, quote), true
+}
+
+// ed25519Key returns what the plugin ed25519 stores: the public key whose seed is the password, of whatever length.
+func ed25519Key(password string) string {
+	digest := sha512.Sum512([]byte(password))
+
+	// The only error is that for another length.
+	secret, _ := edwards25519.NewScalar().SetBytesWithClamping(digest[:32])
+	return base64.RawStdEncoding.EncodeToString(new(edwards25519.Point).ScalarBaseMult(secret).Bytes())
+}

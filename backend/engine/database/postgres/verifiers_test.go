@@ -1,0 +1,30 @@
+package postgres
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestWhichPasswordsAreReplaced(t *testing.T) {
+	// In each statement, HIDDEN is a password that must be replaced, and KEPT one that must not.
+	for _, statement := range []string{
+		`CREATE ROLE "a" LOGIN PASSWORD HIDDEN VALID UNTIL 'x'`,
+		`alter user a with encrypted password EHIDDEN`,
+		"-- the user; it can read\nCREATE USER a /* ; */ PASSWORD\nHIDDEN",
+		`DO $$ BEGIN CREATE ROLE a PASSWORD HIDDEN; INSERT INTO t (password) VALUES (KEPT); END $$`,
+		`DO $$ BEGIN EXECUTE format('CREATE ROLE %I PASSWORD %L', 'a', HIDDEN); END $$`,
+		`DO $$ BEGIN EXECUTE 'ALTER ROLE a PASSWORD 'HIDDEN''; END $$`,
+		`DO $$ BEGIN EXECUTE format('CREATE ROLE a PASSWORD %L', 'md5' || md5(KEPT || 'a')); END $$`,
+		`CREATE USER MAPPING FOR a SERVER s OPTIONS (user 'a', password KEPT)`,
+		`UPDATE users SET password = KEPT`,
+		`/* create user with password */ SELECT make_user('a', KEPT)`,
+	} {
+		for password, quoted := range map[string]string{"s-3": `'s-3'`, `it's\`: `'it''s\\'`} {
+			sent := strings.NewReplacer("HIDDEN", quoted, "KEPT", quoted).Replace(statement)
+			want := strings.NewReplacer("HIDDEN", "'verifier'", "KEPT", quoted).Replace(statement)
+			if got := replacePassword(sent, password, "verifier"); got != want {
+				t.Errorf("got  %s\nwant %s", got, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package database
+
+import (
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// A new connection verifies its servers beyond loopback, unless it says otherwise. A connection that was stored without that demand does
+// not get it from a later write, since its revocations would stop at a server without TLS.
+
+const (
+	// tlsField demands or declines TLS. It is stored as an option of Redis, and applies to every dialect.
+	tlsField = "tls"
+	// tlsDefaultField shows in a read that the connection has the default demand.
+	tlsDefaultField = "tls_by_default"
+)
+
+// readTLSDemand sets the demand for TLS of a connection that is written. before is the connection that it replaces, and is empty if there
+// was none.
+func (c *connection) readTLSDemand(in *field.Reader, before *connection) {
+	sent := in.Raw(tlsField)
+
+	switch {
+	case in.Bool(tlsField, false):
+		c.TLSDemand = dialect.TLSEverywhere
+	case sent != nil && sent != "":
+		c.TLSDemand = ""
+	case before.Plugin == "":
+		c.TLSDemand = dialect.TLSBeyondLoopback
+
+	// If the other settings have verified the server so far, a write that forgets them must not end that.
+	case c.TLSDemand == "" && !c.declinesTLS() && before.verifiesWith(""):
+		c.TLSDemand = dialect.TLSBeyondLoopback
+	}
+}
+
+// declinesTLS reports whether the connection was written with tls=false.
+func (c *connection) declinesTLS() bool { return c.Sent.Details[tlsField] == false }
+
+// verifiesWith reports whether the connection would verify its servers if it had a demand.
+func (c *connection) verifiesWith(demand dialect.TLSDemand) bool {
+	verifier, ok := c.dialect().(dialect.TLSVerifier)
+	if !ok {
+		return false
+	}
+
+	settings := c.settings()
+	settings.TLS.Demand = demand
+	return verifier.VerifiesTLS(settings)
+}
+
+// addsTLS reports whether a demand makes the connection verify servers that its other settings would not.
+func (c *connection) addsTLS(demand dialect.TLSDemand) bool {
+	return demand != "" && c.verifiesWith(demand) && !c.verifiesWith("")
+}
+
+// checkStoredTLS returns an error if the connection has tls=true from a release that ignored it for SQL servers.
+func (c *connection) checkStoredTLS() error {
+	if option[bool](c, tlsField) && c.TLSDemand != dialect.TLSEverywhere && c.addsTLS(dialect.TLSEverywhere) {
+		return lease.Unsafef("tls: the stored value true has no effect: send tls=true again to turn TLS on, or tls=false")
+	}
+	return nil
+}
+
+// sendsInClearUnasked reports whether a new connection with these settings would use verified TLS, and this one does not.
+func (c *connection) sendsInClearUnasked() bool {
+	return c.TLSDemand == "" && !c.declinesTLS() && c.addsTLS(dialect.TLSBeyondLoopback)
+}
+
+// tlsRemedy names both ways out for a connection whose server cannot be verified.
+func (c *connection) tlsRemedy() string {
+	if verifier, ok := c.dialect().(dialect.TLSVerifier); ok {
+		return verifier.TLSRemedy()
+	}
+	return ""
+}
