@@ -19,6 +19,7 @@ var (
 func flattenConnection(v values) {
 	v.merge(v.object("connection_details"))
 	delete(v, "connection_details")
+	keepTLSMode(v)
 
 	// PostgreSQL also takes the account as settings: in a string of keywords, or in the query of a URL.
 	address := v.text("connection_url")
@@ -30,6 +31,29 @@ func flattenConnection(v values) {
 		liftAccount(v, querySetting, unescapeQuery)
 	}
 	liftAccountBeforeHost(v)
+}
+
+var (
+	// verifiesTLS matches a URL that has the server verified, and namesTLSMode one that has any mode.
+	verifiesTLS  = regexp.MustCompile(`^(rediss|valkeys):|\bsslmode\s*=\s*'?verify-full|[?&]tls=true`)
+	namesTLSMode = regexp.MustCompile(`\b(sslmode\s*=|tls=)`)
+)
+
+// keepTLSMode declines the default of new connections for one that does not verify its server. That server may have no TLS, and no lease
+// could be ended there.
+func keepTLSMode(v values) {
+	if !v.has("tls") && !v.has("tls_by_default") && !v.has("tls_ca") && !verifiesTLS.MatchString(v.text("connection_url")) {
+		v["tls"] = false
+	}
+	delete(v, "tls_by_default")
+}
+
+// warnOfClearText says that a connection stays without verified TLS although nobody has asked for that.
+func warnOfClearText(item *Item, want values) {
+	if want["tls"] == false && !namesTLSMode.MatchString(want.text("connection_url")) && item.Status == New {
+		item.warn("it keeps its mode, so passwords may cross the network in clear: " +
+			"if its server has TLS, add tls=true and tls_ca to the secrets file")
+	}
 }
 
 // liftAccountBeforeHost replaces the user:password@ of a URL by placeholders, and moves the user to the field username. The password is not
@@ -64,6 +88,9 @@ func liftAccountBeforeHost(v values) {
 func decodeConnection(v values) {
 	if details := v.object("connection_details"); details.has("connection_url") {
 		details["connection_url"] = undoEncoding(details.text("connection_url"))
+
+		// Vault's plugins with a URL return this field if it was written, but ignore it.
+		delete(details, "tls")
 	}
 }
 

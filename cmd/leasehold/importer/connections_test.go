@@ -39,3 +39,28 @@ func TestMessagesLosePasswordsOfConnectionStrings(t *testing.T) {
 		}
 	}
 }
+
+func TestAConnectionKeepsItsModeOfTLS(t *testing.T) {
+	for _, c := range []struct {
+		details values
+		want    any
+	}{
+		{values{"connection_url": "postgresql://db/app"}, false},
+		{values{"connection_url": "postgresql://db/app?sslmode=require"}, false},
+		{values{"connection_url": "postgresql://db/app", "tls": true}, false},
+		{values{"connection_url": "a@tcp(db)/"}, false},
+		{values{"host": "cache"}, false},
+		{values{"host": "cache", "tls": true}, true},
+		{values{"connection_url": "postgresql://db/app?sslmode=verify-full"}, nil},
+		{values{"connection_url": "a@tcp(db)/?tls=true"}, nil},
+		{values{"connection_url": "a@tcp(db)/", "tls_ca": "certificate"}, nil},
+		{values{"connection_url": "a@tcp(db)/", "tls_by_default": true}, nil},
+	} {
+		v := values{"connection_details": map[string]any(c.details)}
+		decodeConnection(v)
+		flattenConnection(v)
+		if v["tls"] != c.want {
+			t.Errorf("%v: got tls=%v, want %v", c.details, v["tls"], c.want)
+		}
+	}
+}

@@ -211,6 +211,7 @@ func (p *Plan) compare(item *Item, at *location, k *kind, table *field.Table, wa
 	}
 	warnOfSharedAccount(item, k, want, have, p.options.Overwrite)
 	warnOfLostGroups(item, want, have)
+	warnOfClearText(item, want)
 
 	// A new object needs its secrets. So does an overwrite that replaces all fields, or changes the account or the target. Any other write
 	// leaves out the secrets that may have been changed here.
