@@ -97,7 +97,7 @@ func Parse(raw string) (*url.URL, error) {
 	if err != nil {
 		return nil, fmt.Errorf("its host %w: write https://host/path", err)
 	}
-	if u.Scheme == "http" && !IsLoopback(host) {
+	if u.Scheme == "http" && !dial.IsLoopback(host) {
 		return nil, fmt.Errorf("plain http to %s: use https, plain http is for loopback", host)
 	}
 	return u, nil
@@ -144,10 +144,10 @@ func (c *Client) check(host string, addr netip.Addr) error {
 	if reason := Forbidden(addr); reason != "" {
 		return fmt.Errorf("%s is %s, which is %s: calls to it are blocked", host, addr, reason)
 	}
-	if IsLoopback(host) && !addr.IsLoopback() {
+	if dial.IsLoopback(host) && !addr.IsLoopback() {
 		return fmt.Errorf("%s is %s, which is not a loopback address: calls to it are blocked", host, addr)
 	}
-	if host != c.configuredHost && addr.IsLoopback() && !IsLoopback(c.configuredHost) {
+	if host != c.configuredHost && addr.IsLoopback() && !dial.IsLoopback(c.configuredHost) {
 		return fmt.Errorf("%s is %s, which is this machine: calls to it are blocked", host, addr)
 	}
 	return nil

@@ -45,11 +45,3 @@ func Addr(addr netip.Addr) (string, error) {
 	}
 	return addr.String(), nil
 }
-
-// IsLoopback reports whether a canonical host is a loopback address or "localhost". It resolves nothing.
-func IsLoopback(host string) bool {
-	if addr, err := netip.ParseAddr(host); err == nil {
-		return addr.IsLoopback()
-	}
-	return host == "localhost"
-}

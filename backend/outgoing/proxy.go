@@ -48,7 +48,7 @@ func ProxiedHost(raw string) (string, error) {
 		return "", fmt.Errorf("%w: write each name in full, without a scheme, port or wildcard", err)
 	}
 
-	if IsLoopback(host) {
+	if dial.IsLoopback(host) {
 		return "", errors.New("would be the proxy's own machine: leave it out")
 	}
 	if addr, err := netip.ParseAddr(host); err == nil && Forbidden(addr) != "" {

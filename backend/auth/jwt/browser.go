@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/backend/outgoing"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // The types of roles, and of mounts.
@@ -126,7 +126,7 @@ func (r *role) ofBrowser() []string {
 	}
 
 	for _, uri := range r.RedirectURIs {
-		if u, err := url.Parse(uri); err == nil && u.Scheme == "http" && !outgoing.IsLoopback(strings.ToLower(u.Hostname())) {
+		if u, err := url.Parse(uri); err == nil && u.Scheme == "http" && !dial.IsLoopback(u.Hostname()) {
 			return []string{"allowed_redirect_uris: " + uri + " is not encrypted, so the response can be read in transit: use https"}
 		}
 	}

@@ -49,7 +49,7 @@ func (g *guard) dial(ctx context.Context, network, address string) (net.Conn, er
 	}
 
 	// config.permit has checked the URL by the same rule. Here it holds for every connection of the client.
-	if !g.config.lists(host, port) && !(g.dev && outgoing.IsLoopback(host)) {
+	if !g.config.lists(host, port) && !(g.dev && dial.IsLoopback(host)) {
 		return nil, fmt.Errorf("host %s is not in allowed_hosts", host)
 	}
 
@@ -60,7 +60,7 @@ func (g *guard) dial(ctx context.Context, network, address string) (net.Conn, er
 // check returns an *addressError if an allowed host has resolved to an address that must not be called.
 func (g *guard) check(host, port string, addr netip.Addr) error {
 	// A loopback host may be called over plain http, so it must not lead to another machine.
-	if outgoing.IsLoopback(host) && !addr.Unmap().IsLoopback() {
+	if dial.IsLoopback(host) && !addr.Unmap().IsLoopback() {
 		return &addressError{host, addr, "not loopback"}
 	}
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/outgoing"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // permit parses a URL, and returns an error if it must not be called. With dev, loopback hosts need not be listed. The address that the
@@ -40,10 +41,10 @@ func (c *config) permit(raw string, dev bool) (*url.URL, error) {
 		return nil, err
 	}
 
-	if u.Scheme == "http" && !outgoing.IsLoopback(host) {
+	if u.Scheme == "http" && !dial.IsLoopback(host) {
 		return nil, fmt.Errorf("plain http to %s: use https, plain http is for loopback", host)
 	}
-	if !c.lists(host, port) && !(dev && outgoing.IsLoopback(host)) {
+	if !c.lists(host, port) && !(dev && dial.IsLoopback(host)) {
 		return nil, fmt.Errorf("host %s is not in the mount's allowed_hosts: add it to config", net.JoinHostPort(host, port))
 	}
 	return u, nil
