@@ -1,7 +1,7 @@
 // The TLS mode of a database's URL, in the words of "connect -print". Many clients ignore a URL's options when it is pasted into their
 // form, so people have to set the mode by hand.
 
-const notSet = "not set in the URL: the client decides, and may connect unencrypted";
+const notSet = "not set in the URL: have the client verify the server, or it may connect unencrypted";
 
 // MySQL's clients do not know the option "tls", so its values are translated.
 const mysqlModes = new Map([
