@@ -88,7 +88,8 @@ func storesVerifiers(ctx context.Context, conn *pgconn.PgConn, steps []string) (
 }
 
 var (
-	comments = regexp.MustCompile(`--[^\n]*|(?s:/\*.*?\*/)`)
+	// ignored matches a comment, or a semicolon at the end of a text, as in format('... PASSWORD %L;', ...). Neither ends a statement.
+	ignored = regexp.MustCompile(`--[^\n]*|(?s:/\*.*?\*/)|;\s*'`)
 
 	// awaitsPassword matches the text before a role's password, also in a DO block that assembles the statement.
 	awaitsPassword = regexp.MustCompile(`(?i)\b(?:CREATE|ALTER)\s+(?:ROLE|USER|GROUP)\b[^;]*\bPASSWORD\b[^;]*$`)
@@ -103,7 +104,7 @@ func replacePassword(statement, password, verifier string) string {
 
 	text := parts[0]
 	for _, part := range parts[1:] {
-		if code := comments.ReplaceAllString(text, " "); awaitsPassword.MatchString(code) && !usesPassword.MatchString(code) {
+		if code := ignored.ReplaceAllString(text, " "); awaitsPassword.MatchString(code) && !usesPassword.MatchString(code) {
 			text += "'" + verifier + "'" + part
 		} else {
 			text += quoted + part

@@ -13,6 +13,8 @@ func TestWhichPasswordsAreReplaced(t *testing.T) {
 		"-- the user; it can read\nCREATE USER a /* ; */ PASSWORD\nHIDDEN",
 		`DO $$ BEGIN CREATE ROLE a PASSWORD HIDDEN; INSERT INTO t (password) VALUES (KEPT); END $$`,
 		`DO $$ BEGIN EXECUTE format('CREATE ROLE %I PASSWORD %L', 'a', HIDDEN); END $$`,
+		`DO $$ BEGIN EXECUTE format('CREATE ROLE %I PASSWORD %L;', 'a', HIDDEN); PERFORM note(KEPT); END $$`,
+		`DO $$ BEGIN EXECUTE format('CREATE USER MAPPING FOR a SERVER s OPTIONS (password %L);', KEPT); END $$`,
 		`DO $$ BEGIN EXECUTE 'ALTER ROLE a PASSWORD 'HIDDEN''; END $$`,
 		`DO $$ BEGIN EXECUTE format('CREATE ROLE a PASSWORD %L', 'md5' || md5(KEPT || 'a')); END $$`,
 		`CREATE USER MAPPING FOR a SERVER s OPTIONS (user 'a', password KEPT)`,
