@@ -110,8 +110,13 @@ func (a *accountSession) Change(ctx context.Context, steps []string, password st
 
 // changeByDefault is Change with the default statement, which changes only the session's own account.
 func (a *accountSession) changeByDefault(ctx context.Context, user *userAccounts, password string) (bool, []string, error) {
+	step, err := a.setPassword(ctx, password)
+	if err != nil {
+		return false, nil, err
+	}
+
 	// If the server has refused the statement, nothing has changed. Without a response, it may have.
-	err := execAll(ctx, a.conn, []string{a.setPassword(password)})
+	err = execAll(ctx, a.conn, []string{step})
 	if err != nil {
 		mayHaveChanged := classify(err).Code == ""
 		return mayHaveChanged, nil, err
@@ -160,14 +165,23 @@ func (a *accountSession) Restore(ctx context.Context) error {
 		return err
 	}
 
+	step, err := a.setPassword(ctx, a.password)
+	if err != nil {
+		return err
+	}
+
 	// A password that a person has chosen may have backslashes, which NO_BACKSLASH_ESCAPES would double.
-	return execAll(ctx, a.conn, []string{"SET SESSION sql_mode = 0", a.setPassword(a.password)})
+	return execAll(ctx, a.conn, []string{"SET SESSION sql_mode = 0", step})
 }
 
 // setPassword returns the default statement. It names the account, because MariaDB 10.11 accepts ALTER USER CURRENT_USER() without
 // changing anything.
-func (a *accountSession) setPassword(password string) string {
-	return "ALTER USER " + account(a.name, a.host) + " IDENTIFIED BY " + syntax.QuoteText(password)
+func (a *accountSession) setPassword(ctx context.Context, password string) (string, error) {
+	plugin, err := ownKeptPlugin(ctx, a.conn)
+	if err != nil {
+		return "", err
+	}
+	return passwordStatement(account(a.name, a.host), plugin, password), nil
 }
 
 // Close implements dialect.Session.

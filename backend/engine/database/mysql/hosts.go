@@ -17,6 +17,7 @@ type userAccounts struct {
 	name    string
 	hosts   []string
 	hashes  map[string]string // the hash of each host's password; empty if the server does not show them
+	plugins map[string]string // the plugin of each host at MariaDB, once readPlugins has found it
 	assumed bool              // hosts is a guess
 }
 
@@ -64,7 +65,7 @@ func (u *userAccounts) changedHosts(ctx context.Context, c *sql.Conn, password s
 		differs := canCompare && hashesNow[host] != u.hashes[host]
 
 		// A hash without salt stays the same when an earlier attempt has set the password.
-		isNewPassword := hashesNow[host] == nativeHash(password)
+		isNewPassword := slices.Contains(unsaltedHashes(password), hashesNow[host])
 
 		if differs || isNewPassword {
 			changed = append(changed, host)
@@ -78,6 +79,11 @@ func (u *userAccounts) changedHosts(ctx context.Context, c *sql.Conn, password s
 	hostAdded := slices.ContainsFunc(hostsNow, func(host string) bool { return !slices.Contains(u.hosts, host) })
 	showsEveryHash := u.hashes != nil && len(hashesNow) == len(u.hosts)
 	return changed, showsEveryHash && !hostAdded
+}
+
+// unsaltedHashes returns what the plugins that use no salt store for a password.
+func unsaltedHashes(password string) []string {
+	return []string{nativeHash(password), ed25519Key(password)}
 }
 
 // nativeHash returns what mysql_native_password stores.
@@ -105,7 +111,7 @@ func (u *userAccounts) setPassword(password string) string {
 
 // setPasswordAt returns the default statement for one host.
 func (u *userAccounts) setPasswordAt(host, password string) string {
-	return "ALTER USER " + account(u.name, host) + " IDENTIFIED BY " + syntax.QuoteText(password)
+	return passwordStatement(account(u.name, host), u.plugins[host], password)
 }
 
 // minHashLen is the length of the shortest hash. A shorter text in its place is something else, such as the name of a service of PAM.
@@ -121,7 +127,7 @@ func (u *userAccounts) hostsWithSamePassword(changed []string, leaked string) (s
 
 	// An earlier attempt may have replaced the hashes of those in changed.
 	if leaked != "" {
-		hashes = append(hashes, nativeHash(leaked))
+		hashes = append(hashes, unsaltedHashes(leaked)...)
 	}
 
 	for _, host := range u.hosts {
@@ -176,29 +182,14 @@ func (s *server) AccountAdvice(ctx context.Context, username string) string {
 	}
 	defer c.Close()
 
-	// An error is ignored, since each rotation looks again.
+	// Errors are ignored, since each rotation looks again.
 	user, err := readUser(ctx, c, username)
 	if err != nil {
 		return ""
 	}
+	_ = user.readPlugins(ctx, c)
 
 	hostAdvice := user.adviceBesides(user.defaultHosts(), dialect.ForStatic)
-	pluginAdvice := user.pluginAdvice(ctx, c)
-	advice := slices.Concat(hostAdvice, pluginAdvice)
+	advice := slices.Concat(hostAdvice, user.pluginAdvice())
 	return strings.Join(advice, "; ")
-}
-
-// pluginAdvice warns if the default statement would replace the account's authentication plugin, as it does in MariaDB.
-func (u *userAccounts) pluginAdvice(ctx context.Context, c *sql.Conn) (advice []string) {
-	for _, host := range u.defaultHosts() {
-		query := "SELECT plugin FROM mysql.user WHERE VERSION() LIKE '%MariaDB%' AND LENGTH(RTRIM(plugin)) > 0 AND " +
-			"plugin <> 'mysql_native_password' AND User = " + syntax.QuoteText(u.name) + " AND Host = " + syntax.QuoteText(host)
-		plugins, _ := queryColumn(ctx, c, query)
-
-		for _, plugin := range plugins {
-			advice = append(advice, fmt.Sprintf("a rotation replaces the plugin %.30q of %s by mysql_native_password: "+
-				"to use another, set rotation_statements with IDENTIFIED VIA", plugin, field.CleanText(u.name)))
-		}
-	}
-	return advice
 }

@@ -74,12 +74,6 @@ func (s *server) SetPassword(ctx context.Context, change *dialect.PasswordChange
 func changePassword(ctx context.Context, c *sql.Conn, user *userAccounts, change *dialect.PasswordChange) error {
 	usesDefault := len(change.Steps) == 0
 
-	// The default statement may replace the plugin, so that is read first.
-	var pluginAdvice []string
-	if usesDefault {
-		pluginAdvice = user.pluginAdvice(ctx, c)
-	}
-
 	// There is no transaction, so even after an error only the hashes tell which accounts have the new password.
 	changeErr := runChange(ctx, c, user, change)
 	changed, known := user.changedHosts(ctx, c, change.Password)
@@ -110,8 +104,10 @@ func changePassword(ctx context.Context, c *sql.Conn, user *userAccounts, change
 		changed = slices.Concat(changed, others)
 		changeErr = cmp.Or(err, changeErr)
 	}
-	hostAdvice := user.adviceBesides(changed, dialect.ForStatic)
-	change.Advice = append(hostAdvice, pluginAdvice...)
+	change.Advice = user.adviceBesides(changed, dialect.ForStatic)
+	if usesDefault {
+		change.Advice = append(change.Advice, user.pluginAdvice()...)
+	}
 
 	if change.Retain {
 		return changeErr
@@ -235,6 +231,10 @@ func (s *server) alterUser(ctx context.Context, change *dialect.PasswordChange, 
 		if err != nil {
 			return err
 		}
+		if err := user.readPlugins(ctx, c); err != nil {
+			return err
+		}
+
 		usesDefault := len(change.Steps) == 0
 		if usesDefault && len(user.defaultHosts()) == 0 {
 			return &dialect.OperatorError{Err: errors.New("the user has several hosts, and none is %: name them in rotation_statements")}
