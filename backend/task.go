@@ -24,6 +24,9 @@ type Task struct {
 	// RunsWhileFrozen lets rounds begin while the mount is frozen, to put back what is missing. They must call Round.MayDestroy before they
 	// take anything away.
 	RunsWhileFrozen bool
+	// RunsWhileMoving lets rounds begin while the mount is being moved, for what outlives its leases. They must behave as in a freeze, and
+	// cannot store anything.
+	RunsWhileMoving bool
 
 	// Run does what is due, and returns the log time at which it wants to run next; 0: nothing is planned. The next leader
 	// does not know that time, so Run must derive it from the store. After an error it runs again within a few seconds.
@@ -42,7 +45,8 @@ type Round struct {
 	// Allowed returns an error once the round must stop: it would no longer be allowed to begin, or a restore has replaced the state. A
 	// round that takes long calls it before each change at the target.
 	Allowed func() error
-	// MayDestroy is Allowed for a change that takes something away: an account, a password or a session. It also fails in a freeze.
+	// MayDestroy is Allowed for a change that takes something away: an account, a password or a session. It also fails in a freeze,
+	// and while the mount is being moved.
 	MayDestroy func() error
 
 	// Leases yields the leases and intents with an object at a target, of all mounts, since they may share a target: first those of
@@ -70,7 +74,7 @@ type Round struct {
 }
 
 // IsFrozen reports whether the mount is frozen, and the round may go on all the same. It relies on a freeze being the only thing that makes
-// MayDestroy fail while Allowed succeeds.
+// MayDestroy fail while Allowed succeeds, so a task with RunsWhileMoving sees a move as a freeze.
 func (r *Round) IsFrozen() bool { return r.MayDestroy() != nil && r.Allowed() == nil }
 
 // EndedLease is a lease in the history.

@@ -21,8 +21,8 @@ func (r *Router) Jobs() (jobs []*periodic.Job) {
 	for mountType, tasks := range r.backends.Tasks() {
 		for _, task := range tasks {
 			jobs = append(jobs, &periodic.Job{
-				Name: task.Name, Timeout: task.Timeout,
-				OnChange: true, RunsInOutage: task.RunsInOutage, RunsWhileFrozen: task.RunsWhileFrozen,
+				Name: task.Name, Timeout: task.Timeout, OnChange: true,
+				RunsInOutage: task.RunsInOutage, RunsWhileFrozen: task.RunsWhileFrozen, RunsWhileMoving: task.RunsWhileMoving,
 				Applies: func(m *lease.Mount) bool { return m.Type == mountType },
 				Forget:  task.Forget,
 				First:   func(*lease.Mount, bool) lease.Time { return r.replica.Now() },
@@ -55,7 +55,7 @@ func (r *Router) Round(ctx context.Context, m *lease.Mount, allowed func() error
 	req.Report = r.reporter(ctx, m, 1)
 
 	round := &backend.Round{Request: req, Allowed: allowed, Active: r.activeLease, Internal: r.barrier.OpenInternal}
-	round.MayDestroy = func() error { return cmp.Or(allowed(), r.checkNotFrozen(m.ID)) }
+	round.MayDestroy = func() error { return cmp.Or(allowed(), r.checkMayDestroy(m.ID)) }
 	round.History = func(names []string) (map[string]backend.EndedLease, error) { return r.history(m, names) }
 
 	round.WallEnd = func(le *lease.Lease) time.Time {
@@ -88,12 +88,17 @@ func (r *Router) Round(ctx context.Context, m *lease.Mount, allowed func() error
 	return round
 }
 
-// checkNotFrozen returns periodic.ErrFrozen if the mount is frozen now.
-func (r *Router) checkNotFrozen(mountID string) (err error) {
+// checkMayDestroy returns an error if the mount is frozen now, or is being moved. During a move clients cannot read from it, so they must
+// keep what they have.
+func (r *Router) checkMayDestroy(mountID string) (err error) {
 	now := r.replica.Now()
 	r.replica.Read(func(v *fsm.View) {
-		if m := v.Mount(mountID); m != nil && m.IsFrozen(now) {
+		switch m := v.Mount(mountID); {
+		case m == nil:
+		case m.IsFrozen(now):
 			err = periodic.ErrFrozen
+		case m.MovingTo != "":
+			err = periodic.ErrMoving
 		}
 	})
 	return err

@@ -54,6 +54,7 @@ type Job struct {
 	OnChange        bool // it also runs after a change through the mount's API, a freeze, a thaw and a restore
 	RunsInOutage    bool // it runs even if the breakers of all connections with leases are open
 	RunsWhileFrozen bool // it runs while the mount is frozen, and must not destroy anything then
+	RunsWhileMoving bool // it runs while the mount is being moved, and must not destroy anything then
 
 	// RunsAfterForeignRestore lets the job run after a restore from another cluster, before an operator has compared the mount with
 	// its target. The loop does not limit what the job changes then: the job itself must not destroy objects for lack of a lease.
@@ -149,10 +150,9 @@ func (l *Loop) check(j *Job, mountID, lineage string) (m *lease.Mount, err error
 		case v.RestoreHold() != nil, v.Lineage() != lineage:
 			err = v.RestoreHold().Refusal()
 
-		// A mount that is being moved gets no work, unless it is also frozen and the job runs in a freeze. The freeze holds the move up,
-		// and static accounts outlive both. For what this means without a freeze, see "Known defects" in docs/internals/reliability.md.
-		case moving && (!m.IsFrozen(now) || !j.RunsWhileFrozen):
-			err = errMoving
+		// A freeze holds a move up, so the jobs that run in a freeze go on then.
+		case moving && !j.RunsWhileMoving && (!m.IsFrozen(now) || !j.RunsWhileFrozen):
+			err = ErrMoving
 
 		case m == nil, m.Tainted != 0 && !moving:
 			err = errGone
@@ -174,10 +174,12 @@ func (l *Loop) check(j *Job, mountID, lineage string) (m *lease.Mount, err error
 // ErrFrozen is why nothing is destroyed or rotated at a frozen mount.
 var ErrFrozen = errors.New("the mount is frozen")
 
+// ErrMoving is why periodic work destroys and rotates nothing at a mount that is being moved.
+var ErrMoving = errors.New("the mount is being moved, which waits for its leases to be revoked")
+
 // These are further reasons that check returns.
 var (
 	errGone    = errors.New("the mount is gone, or is being disabled")
-	errMoving  = errors.New("the mount is being moved, which waits for its leases to be revoked")
 	errDown    = errors.New("the mount's target does not respond")
 	errForeign = errors.New("the state comes from another cluster, and no operator has compared the mount with its target")
 )

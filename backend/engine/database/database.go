@@ -114,7 +114,7 @@ func (b *Backend) Spec() *backend.Spec {
 			},
 			{
 				Name: "check of static roles at Redis nodes", Run: b.checkStaticUsers,
-				Timeout: roundTimeout, RunsInOutage: true, RunsWhileFrozen: true,
+				Timeout: roundTimeout, RunsInOutage: true, RunsWhileFrozen: true, RunsWhileMoving: true,
 			},
 			{
 				Name: "check of paused static roles", Run: b.checkPausedRoles,

@@ -24,9 +24,8 @@ import (
 // A repair normally also removes all other passwords. There are two exceptions:
 //
 //   - During an overlap in which clients may hold passwords that are not stored, a node that accepts the current password loses none.
-//   - In a freeze, the task only adds the passwords that clients may hold. The others are removed after the thaw.
-//
-// While the move of a mount waits for revocations, the task may not run: see "Known defects" in docs/internals/reliability.md.
+//   - In a freeze, and while the mount is being moved, the task only adds the passwords that clients may hold. The others are removed
+//     afterwards.
 
 const (
 	// repairPause is the pause of the task after a password could not be set again, for example because its user is disabled ("off").
@@ -145,7 +144,7 @@ func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, 
 // repairRole gives the accounts of a role their passwords again, if the one that was tried is still the current one. Its caller holds the
 // role's lock.
 func (p *pool) repairRole(ctx context.Context, round *backend.Round, name string, tried dialect.Credential) error {
-	// In a freeze, passwords are only added.
+	// In a freeze or a move, passwords are only added.
 	frozen := round.MayDestroy() != nil
 	repair := p.repairUser
 	allowed := round.MayDestroy

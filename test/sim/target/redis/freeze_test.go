@@ -119,6 +119,29 @@ func TestAFreezePutsAStaticPasswordBackAndTakesNothingAway(t *testing.T) {
 	}
 }
 
+func TestAMoveThatWaitsPutsAStaticPasswordBackAndTakesNothingAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, node := newLedMount(t)
+		m.createStatic()
+		m.issue() // the move waits for its destruction
+		m.pass(15)
+		shown := m.handle(backend.Read, "static-creds/shop", nil)
+		user, password := shown["username"].(string), shown["password"].(string)
+
+		_, err := m.Mounts.Move(t.Context(), "", "redis", "moved")
+		must(t, err)
+		node.restart()
+		m.pass(10)
+		m.wantLogin(user, password, true)
+		m.wantLogin(user, "first", true)
+
+		m.Settle()
+		m.pass(10)
+		m.wantLogin(user, password, true)
+		m.wantLogin(user, "first", false)
+	})
+}
+
 func TestAPausedRoleIsReportedAndNotRepairedInAFreeze(t *testing.T) {
 	for name, before := range map[string]int{"after its overlap": 15, "while the end of its overlap waits": 1} {
 		t.Run(name, func(t *testing.T) {
