@@ -89,6 +89,7 @@ func (m *Model) Connection(persistence string) map[string]any {
 	fields := map[string]any{
 		"plugin_name": "redis-database-plugin", "allowed_roles": "*", "persistence": persistence,
 		"username": m.options.Account.Name, "password": m.options.Account.Password,
+		"tls": false, // the model speaks no TLS, and its addresses are not on loopback
 	}
 
 	if len(m.sentinels) == 0 {
