@@ -46,7 +46,17 @@ func (m member) restoreAccount(ctx context.Context, f *fence, current string, fo
 	if reverted, err := m.acceptsAny(ctx, former...); !reverted {
 		return err
 	}
-	return m.setPasswords(ctx, f, dialect.Passwords{Username: m.account.Username, List: []string{current}, Only: true})
+	if err := m.setPasswords(ctx, f, dialect.Passwords{Username: m.account.Username, List: []string{current}, Only: true}); err != nil {
+		return err
+	}
+
+	// Somebody may have logged in with the former password meanwhile. The pool replaces those of its connections that this closes too.
+	_, err := m.do(ctx, command{"CLIENT", "KILL", "USER", m.account.Username})
+	if KindOf(err) == Refused {
+		// The account needs this right only for static roles, and so may lack it.
+		return nil
+	}
+	return err
 }
 
 // acceptsAny reports whether the account can log in at the node with one of the passwords.

@@ -114,3 +114,25 @@ func TestRoundsDoNotUndoARotation(t *testing.T) {
 	must(t, <-done)
 	m.issue().wantAt(true, nodes...)
 }
+
+func TestASessionOfTheFormerPasswordIsEnded(t *testing.T) {
+	t.Parallel()
+	srv := dbtest.StartRedis(t)
+	srv.Do("ACL", "SETUSER", dbtest.RedisUser, "+client|kill")
+	srv.Do("CONFIG", "REWRITE")
+	m := newMount(t, listed(srv))
+	m.write("rotate-root/main", nil)
+
+	srv.Restart()
+	session := srv.Client(dbtest.RedisUser, dbtest.RedisPassword)
+	defer session.Close()
+	if err := session.Do(t.Context(), "ACL", "WHOAMI").Err(); err != nil {
+		t.Fatal(err)
+	}
+
+	m.round()
+	if err := session.Do(t.Context(), "ACL", "WHOAMI").Err(); err == nil {
+		t.Error("the session still works")
+	}
+	m.issue().wantAt(true, srv)
+}
