@@ -112,3 +112,22 @@ func TestStatementsDeleteWhatTheyName(t *testing.T) {
 	must(t, l.destroy(t.Context()))
 	wantValue(t, s.srv.DB(t), ownerOfOrders, "shop_owner")
 }
+
+func TestAHiddenDropOwnedBesideANamedDropDeletesNoTable(t *testing.T) {
+	s := newShopWithOffboarding(t)
+	l := s.issueFor(t, "IN ROLE shop_owner", fields{"revocation_statements": `DO $$ BEGIN
+		-- we must not drop table data here
+		PERFORM shop.offboard('{{name}}'); END $$; DROP ROLE "{{name}}"`})
+	l.run("CREATE TABLE shop.orders ()")
+	must(t, l.destroy(t.Context()))
+	wantValue(t, s.srv.DB(t), ownerOfOrders, "shop_owner")
+}
+
+func TestDropOwnedAfterASandboxInOneBlockDeletesNoOtherTable(t *testing.T) {
+	s := newShopWithOffboarding(t)
+	l := s.issueFor(t, "IN ROLE shop_owner", fields{"revocation_statements": `DO $$ BEGIN
+		DROP SCHEMA IF EXISTS "{{name}}" CASCADE; PERFORM shop.offboard('{{name}}'); END $$; DROP ROLE "{{name}}"`})
+	l.run("CREATE TABLE shop.orders ()")
+	must(t, l.destroy(t.Context()))
+	wantValue(t, s.srv.DB(t), ownerOfOrders, "shop_owner")
+}

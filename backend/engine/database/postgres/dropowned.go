@@ -25,11 +25,26 @@ var (
 	dropsByName = regexp.MustCompile(`(?i)\bDROP\s+(SCHEMA|TABLE|VIEW|MATERIALIZED|SEQUENCE|FUNCTION|PROCEDURE|ROUTINE|TYPE|DOMAIN)\b`)
 )
 
+// calls matches the call of a function or a procedure in a DO block. Its group is the name.
+var calls = regexp.MustCompile(`(?i)(?:\b(?:PERFORM|CALL|SELECT)\s|:=)\s*([\w."]+)\s*\(`)
+
 // mayDropOwned reports whether a statement has a DROP OWNED, or runs code that may have one.
 func mayDropOwned(t *statement.Template) bool {
 	text := t.WithoutComments()
 	runsCode := slices.Contains([]string{"DO", "CALL", "SELECT", "WITH"}, t.Verb())
-	return dropsOwned.MatchString(text) || (runsCode && !dropsByName.MatchString(text))
+	return dropsOwned.MatchString(text) || (runsCode && !onlyDropsByName(text))
+}
+
+// onlyDropsByName reports whether code deletes objects that it names, and calls nothing but the server's own functions.
+func onlyDropsByName(text string) bool {
+	// The comments within a DO block are a part of its text.
+	code := ignored.ReplaceAllString(text, " ")
+
+	isUnknown := func(call []string) bool {
+		name := strings.ToLower(call[1])
+		return !strings.HasPrefix(name, "pg_") && !slices.Contains([]string{"format", "count", "exists", "quote_ident"}, name)
+	}
+	return dropsByName.MatchString(code) && !slices.ContainsFunc(calls.FindAllStringSubmatch(code, -1), isUnknown)
 }
 
 // surelyDropsOwned reports whether a statement has a DROP OWNED for the login, and nothing that may take care of its objects first.
