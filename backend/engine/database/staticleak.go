@@ -31,7 +31,12 @@ func (s *staticRun) endLeakedSessions(ctx context.Context) {
 
 	// After a failed commit, this node may no longer lead.
 	if !errors.As(err, new(*uncommitted)) {
-		err = cmp.Or(err, s.endSessions(ctx, next.Username, "the account "+next.Username+" has a new password"))
+		err = cmp.Or(err, s.pool.EndSessions(ctx, next.Username))
+	}
+
+	// A session whose user the server does not tell may be the intruder's, so it is a failure here. Its text is for the operator.
+	if errors.As(err, new(*dialect.Unattributed)) {
+		err = &dialect.OperatorError{Err: err}
 	}
 
 	s.sessionsErr = nil

@@ -154,23 +154,22 @@ func (s *staticRun) closeFormerAccount(ctx context.Context) error {
 		s.req.LogWarning(path, text)
 	}
 
-	err = s.endSessions(ctx, change.Username, "the former account "+change.Username+" is disabled")
+	err = s.endFormerSessions(ctx, change.Username)
 	if err != nil && setErr == nil {
 		return s.failure("end the sessions of the former account", err)
 	}
 	return setErr
 }
 
-// endSessions ends the sessions of an account whose password has been replaced. A session whose user the server does not tell causes only a
-// warning, which begins with done.
-func (s *staticRun) endSessions(ctx context.Context, username, done string) error {
+// endFormerSessions ends the sessions of a closed account. A session whose user the server does not tell causes only a warning.
+func (s *staticRun) endFormerSessions(ctx context.Context, username string) error {
 	err := s.pool.EndSessions(ctx, username)
 	left, ok := errors.AsType[*dialect.Unattributed](err)
 	if !ok {
 		return err
 	}
 
-	text := done + ", but " + left.Error()
+	text := "the former account " + username + " is disabled, but " + left.Error()
 	s.req.LogWarning(staticRoles.Prefix+s.name, text)
 	if left.Minor {
 		s.advise(text)

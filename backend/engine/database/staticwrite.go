@@ -61,7 +61,10 @@ func (b *Backend) tryWriteStaticRole(ctx context.Context, req *backend.Request, 
 	if err := s.checkSettings(ctx, c, &before, guard); err != nil {
 		return nil, err
 	}
-	if err := r.checkStatements(c); err != nil {
+
+	// A pause is the first step after a leak, and must not wait for a correction of the statements.
+	onlyPauses := len(params) == 1 && in.Bool("paused", false)
+	if err := r.checkStatements(c); err != nil && !onlyPauses {
 		return nil, err
 	}
 	if err := b.checkAccounts(ctx, s, c, &before); err != nil {
