@@ -113,11 +113,7 @@ func (c *Client) Command(t *Target, inherited []string) (args, environment []str
 		return nil, nil, errors.New("client_url has no account")
 	}
 
-	// The user's own mode is a choice as well.
-	isMode := func(variable string) bool {
-		return strings.HasPrefix(variable, "PGSSLMODE=") && variable != "PGSSLMODE="
-	}
-	if t.tlsIsImplied && t.kind == postgres && slices.ContainsFunc(inherited, isMode) {
+	if t.isDecidedBy(inherited) {
 		chosen := *t
 		chosen.tls = tlsDefault
 		t = &chosen

@@ -79,12 +79,21 @@ func (t *Target) TLSMode() string {
 	return strings.ToUpper(t.tlsName("ssl-mode"))
 }
 
-// TLSRemedy says what to do if the client cannot verify the server. It returns "" unless that is demanded without a word in the URL.
-func (t *Target) TLSRemedy() string {
-	if !t.tlsIsImplied {
+// TLSRemedy says what to do if the client cannot verify the server. It returns "" unless that is demanded without a word in the URL or in
+// the user's environment.
+func (t *Target) TLSRemedy(inherited []string) string {
+	if !t.tlsIsImplied || t.isDecidedBy(inherited) {
 		return ""
 	}
 	return t.kind.tlsRemedy
+}
+
+// isDecidedBy reports whether the user's environment has the TLS mode that the URL lacks.
+func (t *Target) isDecidedBy(inherited []string) bool {
+	isMode := func(variable string) bool {
+		return strings.HasPrefix(variable, "PGSSLMODE=") && variable != "PGSSLMODE="
+	}
+	return t.tlsIsImplied && t.kind == postgres && slices.ContainsFunc(inherited, isMode)
 }
 
 // tlsName returns the value of a URL's option that stands for the target's TLS mode, or "" if there is none.

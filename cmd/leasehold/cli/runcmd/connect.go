@@ -84,7 +84,7 @@ func ConnectCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *k
 
 		// The client's own error does not say why it was told to verify the server.
 		err = h.hold(cmd.Context(), s.runner, flags.doing)
-		if err != nil && s.tlsRemedy != "" {
+		if err != kit.ExitCode(0) && s.tlsRemedy != "" {
 			fmt.Fprintf(out.Stderr, "client_url names no TLS mode, so the server is verified. If that has failed, %s.\n", s.tlsRemedy)
 		}
 		return err

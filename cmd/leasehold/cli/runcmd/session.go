@@ -180,7 +180,7 @@ func (s *session) prepare(login *client.Secret) (supervise.Command, error) {
 		return supervise.Command{}, s.refuse(err.Error(), fixClientURL)
 	}
 
-	s.tlsRemedy = target.TLSRemedy()
+	s.tlsRemedy = target.TLSRemedy(os.Environ())
 	fmt.Fprintf(s.out.Stderr, "Connecting to %s as %s. %s\n", target.Address(), charset.Escape(target.User), s.describeEnd())
 
 	// With -exec, the user's command keeps its own arguments, and gets only the environment.
