@@ -48,6 +48,18 @@ func keepTLSMode(v values) {
 	delete(v, "tls_by_default")
 }
 
+// keepTLSOfNewServer takes back the decline of keepTLSMode for a connection that exists here. An overwrite must not turn its TLS off.
+func keepTLSOfNewServer(want, have values) {
+	if want["tls"] != false {
+		return
+	}
+
+	delete(want, "tls")
+	if mode, isShown := have["tls"]; isShown {
+		want["tls"] = mode
+	}
+}
+
 // warnOfClearText says that a connection stays without verified TLS although nobody has asked for that.
 func warnOfClearText(item *Item, want values) {
 	if want["tls"] == false && !namesTLSMode.MatchString(want.text("connection_url")) && item.Status == New {

@@ -64,3 +64,13 @@ func TestAConnectionKeepsItsModeOfTLS(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOverwriteDoesNotTurnTLSOff(t *testing.T) {
+	for _, here := range []values{{"tls": true}, {"tls": false}, {}} {
+		want := values{"tls": false}
+		keepTLSOfNewServer(want, here)
+		if want["tls"] != here["tls"] {
+			t.Errorf("with %v here, got %v", here, want)
+		}
+	}
+}

@@ -191,10 +191,13 @@ func (p *Plan) compare(item *Item, at *location, k *kind, table *field.Table, wa
 	if given.has("username") && given["username"] != want["username"] {
 		delete(want, "password")
 	}
-	want.merge(given)
+	have, _ := known(table, response)
+	if response != nil {
+		keepTLSOfNewServer(want, have)
+	}
 
 	// The object is compared as it would be written, with the fields of the secrets file.
-	have, _ := known(table, response)
+	want.merge(given)
 	addOmitted(table, want, have)
 	item.warnOfUncompared(table, want, have)
 	changed := differences(table, want, have, secrets)
