@@ -38,6 +38,10 @@ const notStored = 0
 var newFields = map[string]uint32{
 	"tokenparams Params role_created": feature.RoleCreation,
 	"engine/aws root sts_region":      feature.STSRegions,
+
+	"engine/database connection tls_demand":        feature.DemandedTLS,
+	"engine/database connection insists_on_hashes": feature.HashedPasswords,
+	"engine/database connection sends_plain":       feature.HashedPasswords,
 }
 
 func TestT30_EveryNewStoredFieldHasItsLevel(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -69,7 +70,7 @@ func (w *connectionWrite) apply(ctx context.Context, c *connection, exists bool)
 	w.isNew = !exists
 
 	// An older connection tries hashes again after each write, since its server may take them by now.
-	c.InsistsOnHashes = c.InsistsOnHashes || w.isNew
+	c.InsistsOnHashes = c.InsistsOnHashes || (w.isNew && w.req.HasLevel(feature.HashedPasswords))
 	c.SendsPlain = false
 
 	// The new settings are first checked without the server.
@@ -78,9 +79,6 @@ func (w *connectionWrite) apply(ctx context.Context, c *connection, exists bool)
 	}
 	c.readTLSDemand(w.in, &before)
 	if err := c.check(w.in); err != nil {
-		return err
-	}
-	if err := c.checkStoredTLS(); err != nil {
 		return err
 	}
 	if err := c.refuseIdleRestrictions(); err != nil {
@@ -134,6 +132,12 @@ func (w *connectionWrite) admit(ctx context.Context, before *connection) (err er
 		}
 		return err
 	}
+
+	// Below its level, only a demand without effect gets here. An older leader would drop it.
+	if !w.req.HasLevel(feature.DemandedTLS) {
+		c.TLSDemand = ""
+	}
+
 	w.scheduleAdvice, err = c.readSchedule(ctx, w.req, w.in)
 	if err != nil {
 		return err

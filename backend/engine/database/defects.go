@@ -1,7 +1,6 @@
 package database
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/leasehold/leasehold/backend"
@@ -28,10 +27,12 @@ func (b *Backend) connectionDefects(store backend.Store) (found []backend.Defect
 			found = append(found, backend.Defect{Path: connections.Prefix + name, What: what, Remedy: remedy})
 		}
 
-		if err := cmp.Or(c.refuseIdleRestrictions(), c.checkStoredTLS()); err != nil {
+		if err := c.refuseIdleRestrictions(); err != nil {
 			add("has a restriction that is not enforced", err.Error())
-		} else if c.sendsInClearUnasked() {
-			add("sends passwords to another machine without verified TLS",
+		}
+
+		if c.sendsInClearUnasked() || c.ignoresStoredTLS() {
+			add("sends passwords without verified TLS, which nobody has declined",
 				"write tls=true, with tls_ca if the nodes do not trust the server's CA; or write tls=false to leave it so")
 		}
 

@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // These are the values of connection.Authentication. With the empty one, the dialect puts a hash wherever the server would store that
@@ -54,13 +55,13 @@ func (c *connection) fallBack() func() {
 
 // noteFallBack stores that the connection's server has refused hashes, if it has. Later statements then have the passwords at once, and
 // "operator diagnose" fails.
-func (c *connection) noteFallBack(ctx context.Context, store backend.Store, name string) {
-	if !c.hasFallenBack.Swap(false) {
+func (c *connection) noteFallBack(ctx context.Context, req *backend.Request, name string) {
+	if !c.hasFallenBack.Swap(false) || !req.HasLevel(feature.HashedPasswords) {
 		return
 	}
 
 	// After an error, the next password is refused as a hash again, and noted then.
-	_ = c.dialects.updateConnection(ctx, store, name, func(stored *connection, exists bool) error {
+	_ = c.dialects.updateConnection(ctx, req.Store, name, func(stored *connection, exists bool) error {
 		if !exists || stored.address() != c.address() {
 			return errors.New("the connection no longer leads to that server")
 		}

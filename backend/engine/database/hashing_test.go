@@ -141,3 +141,39 @@ func TestAServerThatRefusesHashes(t *testing.T) {
 		t.Errorf("password_authentication reads as %v, want plain", got)
 	}
 }
+
+func TestAPasswordInTheLogOfPostgresIsHiddenOrWarnedOf(t *testing.T) {
+	srv := dbtest.StartPostgres(t)
+	m := mountBefore(t, "postgres", srv)
+	m.connect(srv.Addr, m.superuser())
+	srv.Exec(t, "CREATE FUNCTION make_login(text, text) RETURNS void LANGUAGE plpgsql AS "+
+		"$$ BEGIN EXECUTE format('CREATE ROLE %I LOGIN PASSWORD %L', $1, $2); END $$")
+
+	for name, statements := range map[string]string{
+		"two in one format": `DO $$ BEGIN EXECUTE format('CREATE ROLE %1$I LOGIN PASSWORD %2$L; GRANT pg_monitor TO %1$I',
+			'{{name}}', '{{password}}'); END $$`,
+		"variable": `DO $$ DECLARE p text := '{{password}}'; BEGIN EXECUTE format('CREATE ROLE %I LOGIN PASSWORD %L', '{{name}}', p); END $$`,
+		"function": `SELECT make_login('{{name}}', '{{password}}')`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			m.t = t
+			written, err := m.do(backend.Write, "roles/app", fields{"db_name": "main", "creation_statements": statements})
+			must(t, err)
+			checked, err := m.do(backend.Write, "check/main", nil)
+			must(t, err)
+
+			var said []string
+			for _, resp := range []*backend.Response{written, checked} {
+				if resp != nil {
+					said = append(append(said, resp.Advice...), resp.Warnings...)
+				}
+			}
+
+			l := m.issue("app")
+			l.session()
+			if strings.Contains(srv.Log(), l.password) && !strings.Contains(strings.Join(said, " "), "server's log") {
+				t.Errorf("the server's log has the password, and all that was said is %q", said)
+			}
+		})
+	}
+}

@@ -113,7 +113,8 @@ func dialledLoopback(err error) bool {
 
 // hintOfCreation says where to look if a statement of a role has failed in a way that an operator must fix. Otherwise it returns "".
 func (c *connection) hintOfCreation(mount, role string, err error) string {
-	if !errors.As(err, new(*dialect.StatementError)) || !dialect.NeedsOperator(c.dialect(), err) {
+	isOfStatement := errors.As(err, new(*dialect.StatementError)) && !errors.Is(err, dialect.ErrHashRefused)
+	if !isOfStatement || !dialect.NeedsOperator(c.dialect(), err) {
 		return ""
 	}
 	return fmt.Sprintf("correct creation_statements in %s%s%s, or provide what the statement needs; the leader's log has the "+

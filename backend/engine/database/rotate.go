@@ -109,7 +109,7 @@ func (b *Backend) rotateAccount(ctx context.Context, req *backend.Request, name 
 	}
 
 	advice, changed, err := r.run(ctx, req, b.pools)
-	r.own.conn.noteFallBack(ctx, req.Store, name)
+	r.own.conn.noteFallBack(ctx, req, name)
 	done()
 
 	// Earlier snapshots have a password that may no longer work, so a new one is saved if snapshots are scheduled. That is also needed

@@ -136,7 +136,7 @@ func (s *staticRun) setPassword(ctx context.Context, doing string, change *diale
 	}
 
 	err = s.pool.SetPassword(ctx, change)
-	s.pool.conn.noteFallBack(ctx, s.req.Store, s.role.Connection)
+	s.pool.conn.noteFallBack(ctx, s.req, s.role.Connection)
 	s.advise(change.Advice...)
 	return s.resultOf(doing, err, s.failure)
 }

@@ -83,7 +83,7 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, data *leaseDat
 
 	backend.NoteContactAt(ctx, connections.Prefix+data.Connection)
 	warnings, err = p.Create(ctx, login)
-	p.conn.noteFallBack(ctx, in.Request.Store, data.Connection)
+	p.conn.noteFallBack(ctx, in.Request, data.Connection)
 	if err != nil {
 		failure := p.conn.failure("make the login", err, password, login.Secret)
 		failure.Hint = cmp.Or(failure.Hint, p.conn.hintOfCreation(in.Request.Mount.Path, in.Role, err))

@@ -3,7 +3,6 @@ package database
 import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // A new connection verifies its servers beyond loopback, unless it says otherwise. A connection that was stored without that demand does
@@ -55,12 +54,9 @@ func (c *connection) addsTLS(demand dialect.TLSDemand) bool {
 	return demand != "" && c.verifiesWith(demand) && !c.verifiesWith("")
 }
 
-// checkStoredTLS returns an error if the connection has tls=true from a release that ignored it for SQL servers.
-func (c *connection) checkStoredTLS() error {
-	if option[bool](c, tlsField) && c.TLSDemand != dialect.TLSEverywhere && c.addsTLS(dialect.TLSEverywhere) {
-		return lease.Unsafef("tls: the stored value true has no effect: send tls=true again to turn TLS on, or tls=false")
-	}
-	return nil
+// ignoresStoredTLS reports whether the connection has tls=true from a release in which that had no effect for SQL servers.
+func (c *connection) ignoresStoredTLS() bool {
+	return option[bool](c, tlsField) && c.TLSDemand != dialect.TLSEverywhere && c.addsTLS(dialect.TLSEverywhere)
 }
 
 // sendsInClearUnasked reports whether a new connection with these settings would use verified TLS, and this one does not.

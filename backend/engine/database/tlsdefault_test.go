@@ -216,3 +216,15 @@ func TestAnUnverifiedWriteExplainsItselfAtTheFirstLease(t *testing.T) {
 		})
 	}
 }
+
+func TestAStoredTLSThatHadNoEffectStaysWithoutOne(t *testing.T) {
+	bothKinds(t, func(t *testing.T, kind string) {
+		r := newRemote(t, kind)
+		must(t, r.try(fields{"tls": true, "verify_connection": false}))
+		r.forgetStored("tls_demand")
+
+		must(t, r.try(nil))
+		r.wantDefect("tls=true")
+		wantBothWaysOut(t, r.try(fields{"tls": true}))
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -26,7 +27,7 @@ func (Dialect) RoleAdvice(role dialect.Role) []string {
 }
 
 // ServerAdvice implements dialect.ServerAdviser.
-func (s *server) ServerAdvice(ctx context.Context, _ []dialect.Role) (advice []dialect.Advice, err error) {
+func (s *server) ServerAdvice(ctx context.Context, roles []dialect.Role) (advice []dialect.Advice, err error) {
 	c, err := sqldb.Take(ctx, s.db, Dialect{})
 	if err != nil {
 		return nil, err
@@ -52,6 +53,10 @@ func (s *server) ServerAdvice(ctx context.Context, _ []dialect.Role) (advice []d
 	}
 	for _, text := range adviceFor(values, len(s.replicas)) {
 		advice = append(advice, dialect.Advice{Text: text})
+	}
+
+	if values["general_log"] == "ON" && s.conn.Conceals {
+		advice = append(advice, adviceOnProcedures(roles)...)
 	}
 
 	members, err := countGroupMembers(ctx, c, values)
@@ -84,6 +89,25 @@ func adviceFor(values map[string]string, replicas int) (advice []string) {
 	}
 	return advice
 }
+
+// adviceOnProcedures warns of roles that pass the password on, as to a procedure. No server knows it for a password there.
+func adviceOnProcedures(roles []dialect.Role) []dialect.Advice {
+	var names []string
+	for _, role := range roles {
+		if sqldb.KeepsPassword(role, func(statement, _ string) string { return aboutAccount.ReplaceAllString(statement, "") }) {
+			names = append(names, role.Name)
+		}
+	}
+
+	if names == nil {
+		return nil
+	}
+	return []dialect.Advice{{Roles: names, Text: "{{password}} is passed on as text, as to a procedure, and ends up in the server's log " +
+		"because of general_log: turn that off, or set the password with CREATE USER"}}
+}
+
+// aboutAccount matches a statement that sets an account's password.
+var aboutAccount = regexp.MustCompile(`(?is)^\s*((CREATE|ALTER|GRANT)\b.*\bIDENTIFIED|SET\s+PASSWORD)\b.*`)
 
 // countGroupMembers returns the size of the server's group in MySQL's Group Replication, or 0 if it has none. values are its variables.
 func countGroupMembers(ctx context.Context, c *sql.Conn, values map[string]string) (int, error) {

@@ -5,7 +5,6 @@ import (
 	"crypto/sha512"
 	"database/sql/driver"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -27,16 +26,24 @@ func (c *conn) execConcealed(ctx context.Context, statement string, args []drive
 	settings := c.connector.settings
 	concealed := statement
 	if c.state.mariadb && settings.Conceals {
-		concealed = replacePasswords(statement)
+		concealed = replacePasswords(statement, nativeHash)
 	}
 
 	result, err := c.driverConn.ExecContext(ctx, concealed, args)
-	if concealed == statement || !refusesHash(err) {
+	if concealed == statement {
+		return result, err
+	}
+
+	// SET PASSWORD does not name the plugin of its account, which may be the other one.
+	if hasCode(err, errNotAHash) {
+		result, err = c.driverConn.ExecContext(ctx, replacePasswords(statement, ed25519Key), args)
+	}
+	if !c.hasRefusedHash(ctx, err) {
 		return result, err
 	}
 
 	if settings.FallBack == nil {
-		// The server has responded, so its error must stay one with a code. The code that it has sent would mean "try again later".
+		// The server has responded, so its error must stay one with a code. The code that it has sent may mean "try again later".
 		return nil, fmt.Errorf("%w: %w", dialect.ErrHashRefused, &gomysql.MySQLError{Number: errNotAHash, Message: err.Error()})
 	}
 	result, err = c.driverConn.ExecContext(ctx, statement, args)
@@ -46,11 +53,27 @@ func (c *conn) execConcealed(ctx context.Context, statement string, args []drive
 	return result, err
 }
 
-// refusesHash reports whether the server wants a password itself, as it does once a plugin validates passwords. The code for that is also
-// the one of a read-only server.
-func refusesHash(err error) bool {
-	e, ok := errors.AsType[*gomysql.MySQLError](err)
-	return ok && (e.Number == errNotAHash || (e.Number == errReadOnly && strings.Contains(e.Message, "password-validation")))
+// hasRefusedHash reports whether the error of the last statement means that the server wants a password itself, as it does once a plugin
+// validates passwords. The code for that is also the one of a read-only server.
+func (c *conn) hasRefusedHash(ctx context.Context, err error) bool {
+	const option = "strict-password-validation"
+	if !hasCode(err, errCannotUser) {
+		return hasCode(err, errNotAHash) || (hasCode(err, errReadOnly) && strings.Contains(err.Error(), option))
+	}
+
+	// ALTER USER says only that it has failed, and leaves the cause among the warnings.
+	rows, err := c.driverConn.QueryContext(ctx, "SHOW WARNINGS", nil)
+	if err != nil {
+		return false
+	}
+	defer rows.Close()
+
+	for row := make([]driver.Value, len(rows.Columns())); rows.Next(row) == nil; {
+		if strings.Contains(fmt.Sprintf("%s", row), option) {
+			return true
+		}
+	}
+	return false
 }
 
 // quotedText matches a text in single or double quotes.
@@ -63,8 +86,9 @@ var passwordClauses = regexp.MustCompile(`(?is)` +
 	`|(\b(?:VIA|WITH|OR)\s+['"\x60]?(\w+)['"\x60]?\s+(?:USING|AS)\s+)?\bPASSWORD\s*\(\s*(` + quotedText + `)\s*\)` +
 	`|` + quotedText + `|\x60[^\x60]*\x60|(?:#|--\s)[^\n]*|/\*\*/|/\*(?:[^!M]|M[^!]).*?\*/`)
 
-// replacePasswords returns a statement with hashes in place of the passwords whose plugins have a known hash.
-func replacePasswords(statement string) string {
+// replacePasswords returns a statement with hashes in place of the passwords whose plugins have a known hash. ofAccount makes the hash for
+// a PASSWORD() that follows no plugin's name.
+func replacePasswords(statement string, ofAccount func(password string) string) string {
 	// Most statements have no such clause, and some are long.
 	if upper := strings.ToUpper(statement); !strings.Contains(upper, "IDENTIFIED") && !strings.Contains(upper, "PASSWORD") {
 		return statement
@@ -80,7 +104,9 @@ func replacePasswords(statement string) string {
 			return clause
 		case identifiedBy != "":
 			return "IDENTIFIED BY PASSWORD '" + nativeHash(password) + "'"
-		case plugin == "", plugin == "mysql_native_password":
+		case plugin == "":
+			return "'" + ofAccount(password) + "'"
+		case plugin == "mysql_native_password":
 			return pluginClause + "'" + nativeHash(password) + "'"
 		case plugin == "ed25519":
 			return pluginClause + "'" + ed25519Key(password) + "'"

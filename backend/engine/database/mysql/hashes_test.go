@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql/driver"
 	"errors"
+	"io"
 	"strings"
 	"testing"
 
@@ -41,14 +42,14 @@ func TestWhichPasswordsAreReplaced(t *testing.T) {
 		if want == "" {
 			want = statement
 		}
-		if got := replacePasswords(statement); got != hashes.Replace(want) {
+		if got := replacePasswords(statement, nativeHash); got != hashes.Replace(want) {
 			t.Errorf("got  %s\nwant %s", got, hashes.Replace(want))
 		}
 	}
 }
 
 func TestAQuoteInAPasswordIsHashedOnce(t *testing.T) {
-	got := replacePasswords(`ALTER USER a IDENTIFIED BY 'it''s "'`)
+	got := replacePasswords(`ALTER USER a IDENTIFIED BY 'it''s "'`, nativeHash)
 	if want := "ALTER USER a IDENTIFIED BY PASSWORD '" + nativeHash(`it's "`) + "'"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -57,27 +58,68 @@ func TestAQuoteInAPasswordIsHashedOnce(t *testing.T) {
 // validatingServer responds like a MariaDB that has loaded a plugin to validate passwords.
 type validatingServer struct{ driverConn }
 
+const strictValidation = "The MariaDB server is running with the --strict-password-validation option so it cannot execute this statement"
+
 func (validatingServer) ExecContext(_ context.Context, statement string, _ []driver.NamedValue) (driver.Result, error) {
-	if strings.Contains(statement, "BY PASSWORD") {
-		return nil, &gomysql.MySQLError{Number: errReadOnly,
-			Message: "The MariaDB server is running with the --strict-password-validation option so it cannot execute this statement"}
+	switch {
+	case !strings.Contains(statement, "BY PASSWORD"):
+		return driver.ResultNoRows, nil
+	case strings.HasPrefix(statement, "ALTER"):
+		return nil, &gomysql.MySQLError{Number: errCannotUser, Message: "Operation ALTER USER failed for 'a'@'%'"}
+	}
+	return nil, &gomysql.MySQLError{Number: errReadOnly, Message: strictValidation}
+}
+
+func (validatingServer) QueryContext(context.Context, string, []driver.NamedValue) (driver.Rows, error) {
+	return &warningRows{messages: []string{strictValidation}}, nil
+}
+
+// warningRows is the result of SHOW WARNINGS.
+type warningRows struct{ messages []string }
+
+func (*warningRows) Columns() []string { return []string{"Level", "Code", "Message"} }
+func (*warningRows) Close() error      { return nil }
+
+func (w *warningRows) Next(row []driver.Value) error {
+	if len(w.messages) == 0 {
+		return io.EOF
+	}
+	row[2], w.messages = []byte(w.messages[0]), w.messages[1:]
+	return nil
+}
+
+func TestAServerThatValidatesPasswords(t *testing.T) {
+	for _, statement := range []string{"CREATE USER a IDENTIFIED BY 'secret'", "ALTER USER a IDENTIFIED BY 'secret'"} {
+		settings := &dialect.Connection{Conceals: true}
+		c := &conn{driverConn: validatingServer{}, connector: connector{settings: settings}, state: connState{mariadb: true}}
+
+		_, err := c.execConcealed(t.Context(), statement, nil)
+		if !errors.Is(err, dialect.ErrHashRefused) || classify(err).Temporary {
+			t.Errorf("%s: got %v, want a lasting refusal of the hash", statement, err)
+		}
+
+		hasFallenBack := false
+		settings.FallBack = func() { hasFallenBack = true }
+		if _, err := c.execConcealed(t.Context(), statement, nil); err != nil || !hasFallenBack {
+			t.Errorf("%s: got %v and the fallback %v, want success with the fallback", statement, err, hasFallenBack)
+		}
+	}
+}
+
+// ed25519Server responds like a MariaDB whose account has the plugin ed25519.
+type ed25519Server struct{ driverConn }
+
+func (ed25519Server) ExecContext(_ context.Context, statement string, _ []driver.NamedValue) (driver.Result, error) {
+	if !strings.Contains(statement, ed25519Key("secret")) {
+		return nil, &gomysql.MySQLError{Number: errNotAHash}
 	}
 	return driver.ResultNoRows, nil
 }
 
-func TestAServerThatValidatesPasswords(t *testing.T) {
-	const statement = "ALTER USER a IDENTIFIED BY 'secret'"
+func TestSetPasswordSuitsTheAccountsPlugin(t *testing.T) {
 	settings := &dialect.Connection{Conceals: true}
-	c := &conn{driverConn: validatingServer{}, connector: connector{settings: settings}, state: connState{mariadb: true}}
-
-	_, err := c.execConcealed(t.Context(), statement, nil)
-	if !errors.Is(err, dialect.ErrHashRefused) || classify(err).Temporary {
-		t.Errorf("got %v, want a lasting refusal of the hash", err)
-	}
-
-	hasFallenBack := false
-	settings.FallBack = func() { hasFallenBack = true }
-	if _, err := c.execConcealed(t.Context(), statement, nil); err != nil || !hasFallenBack {
-		t.Errorf("got %v and the fallback %v, want success with the fallback", err, hasFallenBack)
+	c := &conn{driverConn: ed25519Server{}, connector: connector{settings: settings}, state: connState{mariadb: true}}
+	if _, err := c.execConcealed(t.Context(), "SET PASSWORD FOR a = PASSWORD('secret')", nil); err != nil {
+		t.Error(err)
 	}
 }

@@ -21,7 +21,7 @@ func TestTheDefaultStatementKeepsEd25519AndWarnsOfOtherPlugins(t *testing.T) {
 		"parsec":                {native, 1},
 	} {
 		user := &userAccounts{name: "a", hosts: []string{"%"}, plugins: map[string]string{"%": plugin}}
-		if got := replacePasswords(user.setPassword("secret")); got != "ALTER USER 'a'@'%' IDENTIFIED "+want.clause {
+		if got := replacePasswords(user.setPassword("secret"), nativeHash); got != "ALTER USER 'a'@'%' IDENTIFIED "+want.clause {
 			t.Errorf("%q: got %s, want it to end with %s", plugin, got, want.clause)
 		}
 		if got := user.pluginAdvice(); len(got) != want.warnings {

@@ -81,12 +81,18 @@ func (a *adviser) checkPgpool(ctx context.Context) error {
 	return nil
 }
 
-// checkEncryption warns if the server gets passwords as text, because its clients may know only MD5. A hash of that kind would be no
-// better in a log, since it is enough to log in.
+// checkEncryption warns if the server gets passwords as text although nobody has asked for that. One that stores MD5 may have clients that
+// know nothing else. A hash of that kind would be no better in a log, since it is enough to log in.
 func (a *adviser) checkEncryption(ctx context.Context) error {
 	if !a.server.conn.Conceals {
 		return nil
 	}
+
+	// What a function does with its argument cannot be seen, so only the operator can say that a verifier will do.
+	a.warnOfRoles("{{password}} is passed on as text, as to a function, and can end up in the server's log: if it only becomes the "+
+		"user's password, write the connection with password_authentication=scram-sha-256", func(role dialect.Role) bool {
+		return sqldb.KeepsPassword(role, func(statement, password string) string { return replacePassword(statement, password, "") })
+	})
 
 	storesSCRAM, err := storesVerifiers(ctx, a.conn, nil)
 	if err == nil && !storesSCRAM {

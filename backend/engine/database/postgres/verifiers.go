@@ -97,10 +97,21 @@ var (
 	usesPassword = regexp.MustCompile(`(?i)(?:\bUSER\s+MAPPING\b|\bmd5\s*\()[^;]*$`)
 )
 
+var (
+	// setsPassword and passesOn tell of a DO block whether it gives a role a password, and whether that may go anywhere else too.
+	setsPassword = regexp.MustCompile(`(?is)^\s*DO\b.*\b(?:CREATE|ALTER)\s+(?:ROLE|USER|GROUP)\b[^;]*\bPASSWORD\b`)
+	passesOn     = regexp.MustCompile(`(?i)\b(?:PERFORM|CALL|INSERT|UPDATE|MERGE|MAPPING|COMMENT|NOTIFY|dblink\w*|md5|crypt|digest)\b`)
+)
+
 // replacePassword returns a statement with a verifier in place of each quoted password that it gives to a role.
 func replacePassword(statement, password, verifier string) string {
 	quoted := "'" + strings.NewReplacer(`'`, `''`, `\`, `\\`).Replace(password) + "'"
 	parts := strings.Split(statement, quoted)
+
+	// A block may keep the password in a variable. If it has no other use for one, each of them is the role's.
+	if code := ignored.ReplaceAllString(strings.Join(parts, " "), " "); setsPassword.MatchString(code) && !passesOn.MatchString(code) {
+		return strings.Join(parts, "'"+verifier+"'")
+	}
 
 	text := parts[0]
 	for _, part := range parts[1:] {

@@ -18,6 +18,9 @@ func TestWhichPasswordsAreReplaced(t *testing.T) {
 		`DO $$ BEGIN EXECUTE 'ALTER ROLE a PASSWORD 'HIDDEN''; END $$`,
 		`DO $$ BEGIN EXECUTE format('CREATE ROLE a PASSWORD %L', 'md5' || md5(KEPT || 'a')); END $$`,
 		`CREATE USER MAPPING FOR a SERVER s OPTIONS (user 'a', password KEPT)`,
+		`DO $$ DECLARE p text := HIDDEN; BEGIN EXECUTE format('CREATE ROLE a PASSWORD %L', p); END $$`,
+		`DO $$ DECLARE p text := KEPT; BEGIN EXECUTE format('CREATE ROLE a PASSWORD %L', p); PERFORM note(p); END $$`,
+		`DO $$ BEGIN EXECUTE format('CREATE ROLE a PASSWORD %L; GRANT b TO a', HIDDEN); END $$`,
 		`UPDATE users SET password = KEPT`,
 		`/* create user with password */ SELECT make_user('a', KEPT)`,
 	} {

@@ -2,6 +2,7 @@ package sqldb
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
@@ -29,6 +30,16 @@ func PasswordAdvice(role dialect.Role) []string {
 	}
 	return []string{"creation_statements have no {{password}}, so the password that is issued will not work: " +
 		"set it in the statement that creates the user"}
+}
+
+// KeepsPassword reports whether a role's creation statements still have the password after conceal has replaced what it can.
+func KeepsPassword(role dialect.Role, conceal func(statement, password string) string) bool {
+	sample := dialect.Login{Name: "name", Secret: "a-sample-password"}
+	creation, _ := role.Scripts[dialect.ForCreation].(Script)
+
+	// Statements that cannot be rendered are never sent.
+	steps, _ := creation.Render(sample.Values())
+	return slices.ContainsFunc(steps, func(step string) bool { return strings.Contains(conceal(step, sample.Secret), sample.Secret) })
 }
 
 // ReplicaAdvice warns if more servers replicate from the primary than the connection names. They may be named by any of their addresses,
