@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/auth/userpass"
 	"github.com/leasehold/leasehold/backend/engine/aws"
 	"github.com/leasehold/leasehold/backend/engine/aws/awstest"
 	"github.com/leasehold/leasehold/client"
@@ -26,7 +27,7 @@ func newAWSWorld(t *testing.T) *awsWorld {
 	engine := aws.New(aws.Options{Dialer: dialer})
 	t.Cleanup(func() { engine.Close() })
 
-	w := &awsWorld{rig: newRigWith(t, lessortest.Options{Backends: []backend.Backend{engine}})}
+	w := &awsWorld{rig: newRigWith(t, lessortest.Options{Backends: []backend.Backend{engine, userpass.New()}})}
 	w.account = awstest.NewAccount(dialer.Listen(t), awstest.Account)
 	t.Cleanup(w.account.Close)
 	t.Cleanup(w.Lead())

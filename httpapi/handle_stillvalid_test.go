@@ -146,6 +146,23 @@ func TestForceAndTheEndOfAMountRemoveSessions(t *testing.T) {
 	}
 }
 
+func TestASessionDoesNotFailTheEndOfItsAuthMethod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newAWSWorld(t)
+		w.policyToken("sessions", `path "aws/creds/session" { capabilities = ["read"] }`)
+		want(t, "the method", w.root("POST", "sys/auth/people", `{"type":"userpass"}`), 204)
+		want(t, "the user", w.root("POST", "auth/people/users/ann", `{"password":"a long password","token_policies":"sessions"}`), 204)
+		login := w.call("POST", "auth/people/login/ann", "", `{"password":"a long password"}`)
+		want(t, "the login", login, 200)
+		id := w.take("aws/creds/session", login.body["auth"].(map[string]any)["client_token"].(string)).str("lease_id")
+
+		if a := w.root("DELETE", "sys/auth/people", ""); a.status/100 != 2 || !warnsOfSessions(a) {
+			t.Errorf("got %d %v %s, want success with a warning", a.status, a.header, a.text)
+		}
+		w.wantListed(id)
+	})
+}
+
 // "leasehold run" holds its lease with a Keeper, whose Stop waits for the revocation.
 func TestAKeeperOfASessionStopsWithoutAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -352,5 +352,11 @@ func (t *Table) Disable(ctx context.Context, ns, path string) (jobID uint64, err
 
 	ctx, cancel := context.WithTimeout(ctx, disableWait)
 	defer cancel()
-	return res.Job.ID, revocation.WaitForJob(ctx, t.replica, res.Job.ID)
+
+	// The tokens of an auth method may have held credentials that only expire. Those stay listed at their own mounts, and this one is gone.
+	err = revocation.WaitForJob(ctx, t.replica, res.Job.ID)
+	if revocation.IsStillValid(err) {
+		err = nil
+	}
+	return res.Job.ID, err
 }

@@ -3,6 +3,7 @@ package revocation
 
 import (
 	"context"
+	"errors"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -127,6 +128,12 @@ func attemptFailed(ending *lease.Ending) *lease.Error {
 func stillValid(why string) *lease.Error {
 	return &lease.Error{Code: lease.Invalid, ErrorCode: lease.CodeRevocationFailed, Subcode: lease.SubcodeStillValid, Message: failure(why),
 		Hint: "end it at its target, or wait until it expires: its lease is listed as revoking until then"}
+}
+
+// IsStillValid reports whether a wait has failed only because of a credential that works until it expires.
+func IsStillValid(err error) bool {
+	e, ok := errors.AsType[*lease.Error](err)
+	return ok && e.Subcode == lease.SubcodeStillValid
 }
 
 // failure returns Vault's text for a failed revocation, which clients compare.
