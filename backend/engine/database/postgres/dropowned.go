@@ -39,12 +39,15 @@ func mayDropOwned(t *statement.Template) bool {
 func onlyDropsByName(text string) bool {
 	// The comments within a DO block are a part of its text.
 	code := ignored.ReplaceAllString(text, " ")
+	return dropsByName.MatchString(code) && !callsUnknown(code)
+}
 
-	isUnknown := func(call []string) bool {
+// callsUnknown reports whether code calls a function or a procedure that may not be the server's own.
+func callsUnknown(code string) bool {
+	return slices.ContainsFunc(calls.FindAllStringSubmatch(code, -1), func(call []string) bool {
 		name := strings.ToLower(call[1])
 		return !strings.HasPrefix(name, "pg_") && !slices.Contains([]string{"format", "count", "exists", "quote_ident"}, name)
-	}
-	return dropsByName.MatchString(code) && !slices.ContainsFunc(calls.FindAllStringSubmatch(code, -1), isUnknown)
+	})
 }
 
 // surelyDropsOwned reports whether a statement has a DROP OWNED for the login, and nothing that may take care of its objects first.

@@ -89,7 +89,8 @@ func storesVerifiers(ctx context.Context, conn *pgconn.PgConn, steps []string) (
 
 var (
 	// ignored matches a comment, or a semicolon at the end of a text, as in format('... PASSWORD %L;', ...). Neither ends a statement.
-	ignored = regexp.MustCompile(`--[^\n]*|(?s:/\*.*?\*/)|;\s*'`)
+	// It matches a quoted name with two dashes too, so that they begin no comment.
+	ignored = regexp.MustCompile(`["'][\w-]+--[\w-]*["']|--[^\n]*|(?s:/\*.*?\*/)|;\s*'`)
 
 	// awaitsPassword matches the text before a role's password, also in a DO block that assembles the statement.
 	awaitsPassword = regexp.MustCompile(`(?i)\b(?:CREATE|ALTER)\s+(?:ROLE|USER|GROUP)\b[^;]*\bPASSWORD\b[^;]*$`)
@@ -108,11 +109,6 @@ func replacePassword(statement, password, verifier string) string {
 	quoted := "'" + strings.NewReplacer(`'`, `''`, `\`, `\\`).Replace(password) + "'"
 	parts := strings.Split(statement, quoted)
 
-	// A block may keep the password in a variable. If it has no other use for one, each of them is the role's.
-	if code := ignored.ReplaceAllString(strings.Join(parts, " "), " "); setsPassword.MatchString(code) && !passesOn.MatchString(code) {
-		return strings.Join(parts, "'"+verifier+"'")
-	}
-
 	text := parts[0]
 	for _, part := range parts[1:] {
 		if code := ignored.ReplaceAllString(text, " "); awaitsPassword.MatchString(code) && !usesPassword.MatchString(code) {
@@ -120,6 +116,12 @@ func replacePassword(statement, password, verifier string) string {
 		} else {
 			text += quoted + part
 		}
+	}
+
+	// A block may keep the password in a variable. If none was found above, and it has no other use for one, each of them is the role's.
+	code := ignored.ReplaceAllString(strings.Join(parts, " "), " ")
+	if text == statement && setsPassword.MatchString(code) && !passesOn.MatchString(code) && !callsUnknown(code) {
+		return strings.Join(parts, "'"+verifier+"'")
 	}
 	return text
 }

@@ -21,6 +21,10 @@ func TestWhichPasswordsAreReplaced(t *testing.T) {
 		`DO $$ DECLARE p text := HIDDEN; BEGIN EXECUTE format('CREATE ROLE a PASSWORD %L', p); END $$`,
 		`DO $$ DECLARE p text := KEPT; BEGIN EXECUTE format('CREATE ROLE a PASSWORD %L', p); PERFORM note(p); END $$`,
 		`DO $$ BEGIN EXECUTE format('CREATE ROLE a PASSWORD %L; GRANT b TO a', HIDDEN); END $$`,
+		`DO $$ DECLARE n int; BEGIN CREATE ROLE a PASSWORD HIDDEN; SELECT * INTO n FROM pooler.add_user('a', KEPT); END $$`,
+		`DO $$ BEGIN CREATE ROLE a PASSWORD HIDDEN; ALTER ROLE a SET app.secret = KEPT; END $$`,
+		`DO $$ DECLARE p text := KEPT; n int; BEGIN EXECUTE format('CREATE ROLE a PASSWORD %L', p); n := note(p); END $$`,
+		`ALTER ROLE "app--ro" PASSWORD HIDDEN`,
 		`UPDATE users SET password = KEPT`,
 		`/* create user with password */ SELECT make_user('a', KEPT)`,
 	} {
