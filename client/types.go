@@ -135,6 +135,7 @@ type LeaseLookup struct {
 	Frozen      *Frozen     `json:"frozen,omitempty"`       // the freeze of the mount, while the lease is being revoked
 	TargetDown  *TargetDown `json:"target_down,omitempty"`  // the failure of the target, while the lease is being revoked
 	Throttled   bool        `json:"throttled,omitempty"`    // the revocation waits because the target limits its rate
+	StillValid  bool        `json:"still_valid,omitempty"`  // the credential cannot be ended, and works until the lease expires
 }
 
 // KeyList is one page of a list. Next is the "after" value for the next page, empty on the last page.

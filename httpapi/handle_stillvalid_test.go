@@ -25,8 +25,8 @@ func (w *awsWorld) revokedSession(ns string) string {
 func (w *awsWorld) wantListed(id string) {
 	w.t.Helper()
 	a := w.root("PUT", "sys/leases/lookup", fmt.Sprintf(`{"lease_id":%q}`, id))
-	if !strings.Contains(a.text, `"status":"revoking"`) {
-		w.t.Errorf("got %d %s, want a lease that is revoking", a.status, a.text)
+	if !strings.Contains(a.text, `"status":"revoking"`) || !strings.Contains(a.text, `"still_valid":true`) {
+		w.t.Errorf("got %d %s, want a lease that is revoking and still valid", a.status, a.text)
 	} else if !strings.Contains(a.text, "aws:TokenIssueTime") {
 		w.t.Errorf("got %s, want AWS's remedy", a.text)
 	}

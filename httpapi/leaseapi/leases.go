@@ -335,6 +335,7 @@ func describeLease(f *lessor.LookupResult, now lease.Time) *client.LeaseLookup {
 	if e := l.Ending; e != nil {
 		look.Cause, look.Attempts, look.RevokeError = string(e.Cause), e.Attempts, e.Error
 		look.NextAttempt = describe.Time(e.NextAttempt)
+		look.StillValid = e.StillValid
 		look.Throttled = f.Throttled
 		if f.Mount != nil {
 			look.Frozen, look.TargetDown = describe.Frozen(f.Mount, now), describe.Down(f.Mount.DownAt(l.Connection))

@@ -111,6 +111,7 @@ function factList(rows) {
 // ending explains why a lease that is not active still exists.
 function ending(lease) {
   if (lease.status === "active") return null;
+  if (lease.still_valid) return stillValid(lease);
 
   const isIrrevocable = lease.status === "irrevocable";
   const isBad = isIrrevocable || Boolean(lease.target_down);
@@ -122,6 +123,14 @@ function ending(lease) {
         lease.attempts ? `${plural(lease.attempts, "attempt")} so far. ` : "", next(lease)),
       said ? h("p", null, "The target said: ", h("code", { class: "breaks", "data-said": true }, said)) : null),
     remedy(lease));
+}
+
+// stillValid is the notice for a credential that only expires, such as an AWS session. The server's text has the remedy.
+function stillValid(lease) {
+  return h("section", { class: "notice warn", key: "ending" }, icon("revoking"),
+    h("div", { class: "outage" },
+      h("p", null, h("strong", null, "This lease is revoked, but its credential still works.")),
+      h("p", { class: "breaks", "data-said": true }, lease.revoke_error)));
 }
 
 function remedy(lease) {

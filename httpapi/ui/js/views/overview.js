@@ -115,7 +115,7 @@ function figure(name, n, { note: text, kind = "", to = null, shown = count(n) })
 // revoking says what the leases wait for that are being revoked.
 function revoking(n, blocked) {
   if (!n) return { note: "nothing waits" };
-  if (!blocked) return { note: "their credentials are being destroyed", kind: "warn", to: href("jobs") };
+  if (!blocked) return { note: "their credentials may still work", kind: "warn", to: href("jobs") };
   return { note: `${count(Math.min(n, blocked))} wait for a target that is down or frozen`, kind: "bad", to: href("engines") };
 }
 
