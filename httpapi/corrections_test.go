@@ -17,7 +17,7 @@ type correction struct{ path, body, shown string }
 
 var corrections = map[string][]correction{
 	"database": {{"config/main", `{"plugin_name":"postgresql-database-plugin","connection_url":"postgresql://db.example/app",` +
-		`"username":"corrected","password":"p","verify_connection":false}`, "corrected"}},
+		`"username":"corrected","password":"p","tls":false,"verify_connection":false}`, "corrected"}},
 	"aws": {{"config/root", `{"access_key":"AKIACORRECTED0000000","secret_key":"s"}`, "AKIACORRECTED0000000"}},
 	"rabbitmq": {{"config/connection",
 		`{"connection_uri":"https://mq.example","username":"corrected","password":"p","verify_connection":false}`, "corrected"}},

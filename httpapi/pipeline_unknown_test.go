@@ -147,7 +147,7 @@ func TestASettingWithoutEffectThatSeemsToRestrictIsRefused(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		newRigWithMounts(t, "auth/approle", "auth/userpass", "mounts/database").wantExchanges(t,
-			exchange{"POST", "database/config/a", `{` + postgres + `,"tls":true}`, 400, "tls has no effect"},
+			exchange{"POST", "database/config/a", `{` + postgres + `,"allowed_networks":"10.0.0.0/8"}`, 400, "has no effect"},
 			exchange{"POST", "database/config/a", `{` + postgres + `,"tls":false,"ca_cert":"0"}`, 204, ""},
 
 			exchange{"POST", "sys/auth/approle/tune", `{"user_lockout_config":{"lockout_threshold":"3"}}`, 400, "locks nobody out"},

@@ -191,7 +191,7 @@ var allowedImports = map[string][]string{
 	"cmd/leasehold/cli":           {"cmd/leasehold/cli", "cmd/leasehold/importer"},
 	"cmd/leasehold/cli/admincmd":  commandImports("cmd/leasehold/cli/revocation"),
 	"internal/attended":           {},
-	"internal/dbclient":           {},
+	"internal/dbclient":           {"internal/dial"},
 	"cmd/leasehold/cli/importcmd": commandImports("cmd/leasehold/importer"),
 	"cmd/leasehold/cli/kit": {"client", "internal/lease/charset", "internal/lease/spelling", "internal/textfile",
 		"cmd/leasehold/cli/terminal"},

@@ -309,7 +309,7 @@ func TestT16_RedirectsAreNotFollowed(t *testing.T) {
 // The name server first answers 127.0.0.1, and later a forbidden address. The error shows that the engine's check refused it, and
 // not the test's dialer.
 func TestT16_ANameThatChangesItsAnswer(t *testing.T) {
-	srv := startTLS(t, dialtest.New(t), http.NotFoundHandler())
+	srv := startTLS(t, dialtest.New(t), http.HandlerFunc(respondGone))
 	m := newMount(t, webhook.Options{})
 	m.dialer.SetHost("example.com", "127.0.0.1")
 	cert := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw}))

@@ -16,7 +16,7 @@ import (
 // and a forbidden one. A check with a separate query would always see the allowed address
 // and permit the call (T16, calls to internal addresses).
 func TestT16_TheAddressThatIsCheckedIsTheOneThatIsCalled(t *testing.T) {
-	srv := startTLS(t, dialtest.New(t), http.NotFoundHandler())
+	srv := startTLS(t, dialtest.New(t), http.HandlerFunc(respondGone))
 	m := newMount(t, webhook.Options{})
 	var queries atomic.Int64
 	m.dialer.SetHostFunc("example.com", func() []string {
@@ -39,3 +39,5 @@ func TestT16_TheAddressThatIsCheckedIsTheOneThatIsCalled(t *testing.T) {
 		}
 	}
 }
+
+func respondGone(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGone) }
