@@ -225,7 +225,7 @@ func (c *connection) verifyError(req *backend.Request, err error, replacesRotate
 
 	return &lease.Error{
 		Code:    lease.Invalid,
-		Message: "error creating database object: error verifying connection: " + text,
+		Message: "error creating database object: error verifying connection: " + text + c.tlsRemedy(err),
 		Hint:    c.hintOfConnecting(err),
 	}
 }

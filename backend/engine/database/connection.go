@@ -215,6 +215,9 @@ func (c *connection) level() uint32 {
 	if c.addsTLS(c.TLSDemand) {
 		level = max(level, feature.DemandedTLS)
 	}
+	if c.Authentication == plainText {
+		level = max(level, feature.HashedPasswords)
+	}
 	return level
 }
 

@@ -65,7 +65,7 @@ func (w *connectionWrite) apply(ctx context.Context, c *connection, exists bool)
 	}
 
 	before := *c
-	w.in = w.engine.dialects.connectionFields.Read(params)
+	w.in = w.engine.dialects.connectionFields.Read(withVerification(params))
 	w.conn = c
 	w.isNew = !exists
 
@@ -128,7 +128,7 @@ func (w *connectionWrite) admit(ctx context.Context, before *connection) (err er
 
 	if err := w.req.RequireLevel(ctx, c.level()); err != nil {
 		if tooLow, ok := errors.AsType[*lease.Error](err); ok && c.addsTLS(c.TLSDemand) {
-			return tooLow.WithHint("older nodes would not use TLS here, so say what they should do: %s", c.tlsRemedy())
+			return tooLow.WithHint("older nodes would not use TLS here: name a mode in connection_url, or for Redis send tls")
 		}
 		return err
 	}

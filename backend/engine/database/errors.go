@@ -70,8 +70,10 @@ func (c *connection) failure(doing string, err error, made ...string) *lease.Err
 		e.Message = fmt.Sprintf("%s: %s", doing, dialect.Cause(c.dialect(), err))
 	}
 
-	// If no connection could be opened, a hint says what to check.
-	if isUnreachable(err) || mayLackTLS(v, err) {
+	e.Message += c.tlsRemedy(err)
+
+	// If the server could not be found or reached, a hint says what to check.
+	if isUnreachable(err) {
 		e.Hint = c.hintOfConnecting(err)
 	}
 

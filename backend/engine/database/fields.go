@@ -61,7 +61,8 @@ var commonFields = []field.Field{
 	{Name: "username_template", Optional: true, Kind: field.Text, Help: "The template for user names."},
 	{Name: "plain_usernames", ShownEmpty: true, Kind: field.Bool, Help: "Whether user names have only a-z, 0-9 and _."},
 	{Name: "password_authentication", Optional: true, Kind: field.Text,
-		Help: "What statements get: hashes where the server stores them (password), always verifiers (scram-sha-256), or plain text (plain)."},
+		Help: "What statements get: hashes where the server stores them (password), always verifiers (scram-sha-256), " +
+			"or plain text (plain)."},
 	{Name: "disable_escaping", Optional: true, Kind: field.Bool, Help: "Accepted and returned, but has no effect: " +
 		"the account needs no escaping."},
 	{Name: "password_policy", Kind: field.Text, Help: "The password policy for users and for rotate-root."},

@@ -152,7 +152,8 @@ func TestAPasswordInTheLogOfPostgresIsHiddenOrWarnedOf(t *testing.T) {
 	for name, statements := range map[string]string{
 		"two in one format": `DO $$ BEGIN EXECUTE format('CREATE ROLE %1$I LOGIN PASSWORD %2$L; GRANT pg_monitor TO %1$I',
 			'{{name}}', '{{password}}'); END $$`,
-		"variable": `DO $$ DECLARE p text := '{{password}}'; BEGIN EXECUTE format('CREATE ROLE %I LOGIN PASSWORD %L', '{{name}}', p); END $$`,
+		"variable": `DO $$ DECLARE p text := '{{password}}';
+			BEGIN EXECUTE format('CREATE ROLE %I LOGIN PASSWORD %L', '{{name}}', p); END $$`,
 		"function": `SELECT make_login('{{name}}', '{{password}}')`,
 	} {
 		t.Run(name, func(t *testing.T) {

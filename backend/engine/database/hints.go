@@ -57,8 +57,9 @@ func (c *connection) hintOfConnecting(err error) string {
 	case class.Fault == dialect.NoSuchDatabase:
 		return "connection_url " + class.Fault + ": correct it, or create that at the server"
 
-	case mayLackTLS(class, err) && c.addsTLS(c.TLSDemand):
-		return "this connection requires TLS with a certificate that names the host: " + c.tlsRemedy()
+	// The message has the remedy.
+	case c.tlsRemedy(err) != "":
+		return ""
 
 	// The drivers' errors for a wrong kind of server and for missing TLS are recognized by their texts.
 	case strings.Contains(err.Error(), "received unexpected message"):
@@ -94,11 +95,6 @@ const hintTooLarge = "Leasehold closed the connection because the database retur
 func isUnreachable(err error) bool {
 	network, ok := errors.AsType[*net.OpError](err)
 	return (ok && network.Op == "dial") || errors.As(err, new(*net.DNSError))
-}
-
-// mayLackTLS reports whether a connection has failed after the server was reached, and before that has sent an error of its own.
-func mayLackTLS(class dialect.ErrorClass, err error) bool {
-	return class.Handshake || (errors.As(err, new(*dialect.ConnectError)) && class.Code == "" && !isUnreachable(err))
 }
 
 // dialledLoopback reports whether err is the failure of a connection to the node's own machine.

@@ -1,6 +1,9 @@
 package database
 
 import (
+	"errors"
+	"maps"
+
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 )
@@ -11,9 +14,24 @@ import (
 const (
 	// tlsField demands or declines TLS. It is stored as an option of Redis, and applies to every dialect.
 	tlsField = "tls"
+	// insecureField is Redis' option to verify no certificate.
+	insecureField = "insecure_tls"
 	// tlsDefaultField shows in a read that the connection has the default demand.
 	tlsDefaultField = "tls_by_default"
 )
+
+// withVerification makes tls=true clear a stored insecure_tls, unless that is sent too. Terraform's provider leaves out what is false, so a
+// connection that has once declined could never verify its server.
+func withVerification(params map[string]any) map[string]any {
+	_, isSent := params[insecureField]
+	if isOn, _ := field.ParseBool(params[tlsField]); !isOn || isSent {
+		return params
+	}
+
+	params = maps.Clone(params)
+	params[insecureField] = nil
+	return params
+}
 
 // readTLSDemand sets the demand for TLS of a connection that is written. before is the connection that it replaces, and is empty if there
 // was none.
@@ -64,10 +82,15 @@ func (c *connection) sendsInClearUnasked() bool {
 	return c.TLSDemand == "" && !c.declinesTLS() && c.addsTLS(dialect.TLSBeyondLoopback)
 }
 
-// tlsRemedy names both ways out for a connection whose server cannot be verified.
-func (c *connection) tlsRemedy() string {
-	if verifier, ok := c.dialect().(dialect.TLSVerifier); ok {
-		return verifier.TLSRemedy()
+// tlsRemedy returns the end of an error's message if the connection may have failed because of its demand, and otherwise "". It is no hint,
+// since Vault's clients and Terraform show only the message.
+func (c *connection) tlsRemedy(err error) string {
+	class := c.dialect().Classify(err)
+
+	// A server that has sent an error of its own has accepted TLS, and one that cannot be reached may have it.
+	isOfTLS := class.Handshake || (errors.As(err, new(*dialect.ConnectError)) && class.Code == "" && !isUnreachable(err))
+	if !isOfTLS || !c.addsTLS(c.TLSDemand) {
+		return ""
 	}
-	return ""
+	return "; this connection requires TLS with a certificate that names the host: " + c.dialect().(dialect.TLSVerifier).TLSRemedy()
 }

@@ -34,8 +34,11 @@ func newRemote(t *testing.T, kind string) *remote {
 	named := strings.NewReplacer("127.0.0.1", "database.test", "?sslmode=disable", "").Replace
 	switch kind {
 	case "redis", "redis without TLS":
-		start := map[string]func(testing.TB) *dbtest.Redis{"redis": dbtest.StartRedisWithTLS, "redis without TLS": dbtest.StartRedisWithACLFile}
-		node := start[kind](t)
+		start := dbtest.StartRedisWithACLFile
+		if kind == "redis" {
+			start = dbtest.StartRedisWithTLS
+		}
+		node := start(t)
 		dialer.SetHost("database.test", node.Host)
 		r.ca = node.CA
 		r.base = fields{"plugin_name": "redis-database-plugin", "nodes": strings.Replace(node.Addr, node.Host, "database.test", 1),
@@ -61,7 +64,7 @@ func (r *remote) try(more fields) error {
 func wantBothWaysOut(t *testing.T, err error) {
 	t.Helper()
 	refusal, ok := errors.AsType[*lease.Error](err)
-	if !ok || !strings.Contains(refusal.Hint, "CA as") || !strings.Contains(refusal.Hint, "decline") {
+	if !ok || !strings.Contains(refusal.Message, "CA as") || !strings.Contains(refusal.Message, "decline") {
 		t.Errorf("got %#v, want a refusal that names both ways out", err)
 	}
 }
@@ -227,4 +230,19 @@ func TestAStoredTLSThatHadNoEffectStaysWithoutOne(t *testing.T) {
 		r.wantDefect("tls=true")
 		wantBothWaysOut(t, r.try(fields{"tls": true}))
 	})
+}
+
+func TestTurningTLSOnEndsAnEarlierDecline(t *testing.T) {
+	r := newRemote(t, "redis")
+	must(t, r.try(fields{"insecure_tls": true, "verify_connection": false}))
+
+	wantError(t, r.try(fields{"tls": true, "ca_cert": dbtest.OtherCA(t)}), lease.Invalid, "not trusted")
+	must(t, r.try(fields{"tls": true, "insecure_tls": true}))
+	must(t, r.try(fields{"tls": true, "ca_cert": r.ca}))
+
+	read, err := r.do(backend.Read, "config/main", nil)
+	must(t, err)
+	if got := read.Data["connection_details"].(map[string]any)["insecure_tls"]; got != false {
+		t.Errorf("insecure_tls reads as %v, want false", got)
+	}
 }

@@ -23,7 +23,8 @@ func (s *settings) tlsConfig(deployment *Config) (*tls.Config, error) {
 	// a longer bundle needs is checked only for tls_ca.
 	if s.CA != "" {
 		if with.CA = strings.TrimSpace(s.CA + "\n" + with.CA); len(with.CA) > dialect.MaxPEM {
-			return nil, fmt.Errorf("ca_cert: may have at most %d bytes of PEM: send a longer bundle as tls_ca, and clear ca_cert", dialect.MaxPEM)
+			return nil, fmt.Errorf("ca_cert: may have at most %d bytes of PEM: send a longer bundle as tls_ca, and clear ca_cert",
+				dialect.MaxPEM)
 		}
 	}
 

@@ -21,7 +21,8 @@ func (t *Template) CheckAlphabet(placeholder, alphabet string) error {
 			continue
 		}
 
-		// alone means that the value is a literal of its own, and not a part of a longer text. To an older server, a version comment is one.
+		// alone means that the value is a literal of its own, and not a part of a longer text. To an older server, a version comment
+		// is one.
 		alone := !p.versioned && (p.quoting == bare || t.fillsQuotes(i))
 		for _, c := range alphabet {
 			switch {
