@@ -48,10 +48,11 @@ func TestTheCommandLineSaysWhatAnAccountLacks(t *testing.T) {
 	srv.Exec(t, mend)
 	run(0, "Success! db/config/weak", "", "database", "check")
 
-	// The server logs every statement. That is worth a warning, but must not fail the scripts that wait for a connection.
-	run(0, "Success! db/config/weak", "log_statement", "database", "check", "db", "weak")
+	// A server that stores MD5 gets passwords as text. That is worth a warning, but must not fail the scripts that wait for a connection.
+	srv.Exec(t, "ALTER ROLE keeper SET password_encryption = md5")
+	run(0, "Success! db/config/weak", "password_encryption", "database", "check", "db", "weak")
 	run(0, `"problems": []`, "", "database", "check", "-format=json", "db", "weak")
-	run(0, "log_statement", "", "database", "check", "-format=json", "db", "weak")
+	run(0, "password_encryption", "", "database", "check", "-format=json", "db", "weak")
 }
 
 // Two teams have a mount with the same name. The check names a team's own roles, and only to a caller that may list them (T29).
