@@ -17,14 +17,15 @@ func TestTheSeriesOfADatabaseThatDiffersOccur(t *testing.T) {
 	alertScenario{"a database that differs", differingDatabase, databaseSelectors}.play(t)
 }
 
+// differingDatabase uses MariaDB, because at PostgreSQL the login would be disabled at once.
 func differingDatabase(t *testing.T, w *seriesWatch) {
-	db := dbtest.StartPostgres(t)
+	db := dbtest.StartMariaDB(t)
 	args, _ := single(t, key(1))
 	s := watchServer(t, w, http.DefaultClient, args...)
 	s.must("POST", "sys/mounts/db", `{"type":"database"}`)
-	s.must("POST", "db/config/main", fmt.Sprintf(`{"plugin_name":"postgresql-database-plugin","allowed_roles":"*",`+
+	s.must("POST", "db/config/main", fmt.Sprintf(`{"plugin_name":"mysql-database-plugin","allowed_roles":"*",`+
 		`"connection_url":%q,"username":%q,"password":%q}`, db.URL(db.Addr), db.User, db.Password))
-	s.must("POST", "db/roles/app", `{"db_name":"main","creation_statements":"CREATE ROLE \"{{name}}\" LOGIN"}`)
+	s.must("POST", "db/roles/app", `{"db_name":"main","creation_statements":"CREATE USER '{{name}}'"}`)
 
 	var issued struct {
 		LeaseID string `json:"lease_id"`
@@ -36,7 +37,7 @@ func differingDatabase(t *testing.T, w *seriesWatch) {
 	s.must("POST", "sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q,"sync":true}`, issued.LeaseID))
 
 	// The login is back after a restart, as from a backup.
-	db.Exec(t, `CREATE ROLE "`+issued.Data.Username+`" LOGIN`)
+	db.Exec(t, "CREATE USER '"+issued.Data.Username+"'")
 	if err := db.Restart(false); err != nil {
 		t.Fatal(err)
 	}
