@@ -108,7 +108,7 @@ func (s *receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, `{"data":{"login":"a","password":"b"}}`)
 		return
 	}
-	w.WriteHeader(http.StatusNotFound) // the page requires this for an unknown name
+	w.WriteHeader(http.StatusGone) // the page requires this for an unknown name
 }
 
 // TestWebhookPage runs the blocks of docs/engines/webhook.md. The only change is the host name of the page's service, which is replaced
@@ -134,7 +134,7 @@ func TestWebhookPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The expected output of each block, in order.
-	wants := []string{"", `"lease_id":"hooks/creds/ci/`, header[1], "HTTP/1.1 404"}
+	wants := []string{"", `"lease_id":"hooks/creds/ci/`, header[1], "HTTP/1.1 410"}
 	blocks := page.blocks(t)
 	if len(blocks) != len(wants) {
 		t.Fatalf("%d blocks, want %d: say here what a new one prints", len(blocks), len(wants))

@@ -14,7 +14,7 @@ import (
 func TestRedisPage(t *testing.T) {
 	t.Parallel()
 	page := document{"docs/engines/redis.md", read(t, "docs/engines/redis.md")}
-	if !strings.Contains(page.text, dbtest.RedisRights+"'") {
+	if !strings.Contains(page.text, dbtest.RedisRights+" +client|kill'") {
 		t.Errorf("the page's account does not have the rights with which the engine is tested: %s", dbtest.RedisRights)
 	}
 	sentinel, nodes := dbtest.StartSentinel(t, 1)

@@ -75,7 +75,8 @@ func (r *restore) mount() {
 		"5432", r.server.port(), "inet restore", "inet " + r.name, "/backup", r.server.Dir(), r.server.dataDir, r.server.Dir() + "/data",
 	}
 	run(r.t, r.server.Dir(), prelude+`leasehold secrets enable -path=$MOUNT database
-leasehold write $MOUNT/config/main plugin_name=$PLUGIN allowed_roles=app,shop connection_url="$URL" username=leasehold password=first
+leasehold write $MOUNT/config/main plugin_name=$PLUGIN allowed_roles=app,shop connection_url="$URL" tls=false \
+  username=leasehold password=first
 leasehold write -f $MOUNT/rotate-root/main
 leasehold write $MOUNT/roles/app db_name=main default_ttl=1h creation_statements="$CREATION"
 leasehold write $MOUNT/static-roles/shop db_name=main username=shop rotation_period=24h`,

@@ -85,7 +85,7 @@ func TestConnectionIsShownWithoutSecrets(t *testing.T) {
 		"connection_details": map[string]any{
 			"connection_url": m.srv.URL(m.srv.Addr), "username": usualAccount, "max_open_connections": 7,
 			"max_idle_connections": 0, "max_connection_lifetime": "5s", "max_connection_idle_time": "0s",
-			"client_url": "", "replicas": []string{}, "plain_usernames": false,
+			"client_url": "", "replicas": []string{}, "plain_usernames": false, "tls_by_default": true,
 		},
 	}
 	if !reflect.DeepEqual(resp.Data, want) {

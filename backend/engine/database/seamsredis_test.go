@@ -55,7 +55,7 @@ func (s *statics) rotateRoot(times int) {
 }
 
 // The restore takes back the setting that had made rotations safe.
-func TestARestoredConnectionStillRefusesToForgetASavedPassword(t *testing.T) {
+func TestARestoredConnectionStillReplacesASavedPassword(t *testing.T) {
 	s := behindSentinel(t)
 	s.rotateRoot(1)
 	s.nodes[0].Do("CONFIG", "REWRITE") // as at a failover
@@ -65,11 +65,15 @@ func TestARestoredConnectionStillRefusesToForgetASavedPassword(t *testing.T) {
 	s.write("config/main", fields{"persistence": "rewrite", "verify_connection": false}) // a check would save the users
 	restore()
 
-	wantError(t, s.try("rotate-root/main", nil), lease.Invalid, "set persistence to rewrite or aclfile")
+	s.rotateRoot(1)
 	must(t, s.compareUsers())
 	s.wantWorks(l.shown, true)
 	s.nodes[0].Restart()
-	s.wantRepairedRenewedAndRevoked(l)
+
+	// The node has saved the user along with the password, and must still let the account in.
+	s.wantWorks(l.shown, true)
+	s.revokeLease(l)
+	s.wantWorks(l.shown, false)
 }
 
 // The node has a password that the restore has lost, until a restart brings back the saved one.
@@ -87,8 +91,7 @@ func TestRotationsThatARestoreHasLostDoNotCostTheSavedPassword(t *testing.T) {
 	}
 	s.wantWorks(l.shown, true)
 	s.nodes[0].Restart()
-	s.rotateRoot(3)
-	wantError(t, s.try("rotate-root/main", nil), lease.Invalid, "set persistence to rewrite or aclfile")
+	s.rotateRoot(4)
 	s.nodes[0].Restart()
 	s.wantRepairedRenewedAndRevoked(l)
 }
