@@ -230,7 +230,7 @@ func TestTLS(t *testing.T) {
 		"expects TLS":       {},
 		"is not trusted":    {"tls": true, "ca_cert": dbtest.OtherCA(t), "tls_server_name": "database.test"},
 		"for this name":     {"tls": true, "ca_cert": srv.CA},
-		"would not be used": {"ca_cert": srv.CA},
+		"would not be used": {"tls": false, "ca_cert": srv.CA},
 	} {
 		config["nodes"] = srv.Addr
 		_, err := emptyMount(t, 0).try("config/main", connection(config))
