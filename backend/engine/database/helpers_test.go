@@ -158,6 +158,16 @@ func (m *mount) role(name string, fields map[string]any) {
 	m.write("roles/"+name, params)
 }
 
+// noteIn creates a function that writes to a table, as PostgreSQL's roles need it, and returns the statement that calls it for a login. It
+// does nothing at another kind of server.
+func (m *mount) noteIn(table string) string {
+	if m.kind == "postgres" {
+		m.srv.Exec(m.t, "CREATE OR REPLACE FUNCTION note_in_"+table+"(text) RETURNS void LANGUAGE plpgsql AS "+
+			"$$ BEGIN INSERT INTO "+table+" VALUES ($1); END $$")
+	}
+	return "SELECT note_in_" + table + "('{{name}}')"
+}
+
 // login has the data that the lessor has about a lease.
 type login struct {
 	*mount

@@ -10,16 +10,6 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// noteIn creates a function that writes to a table, as PostgreSQL's roles need it, and returns the statement that calls it for a login. It
-// does nothing at another kind of server.
-func (m *mount) noteIn(table string) string {
-	if m.kind == "postgres" {
-		m.srv.Exec(m.t, "CREATE OR REPLACE FUNCTION note_in_"+table+"(text) RETURNS void LANGUAGE plpgsql AS "+
-			"$$ BEGIN INSERT INTO "+table+" VALUES ($1); END $$")
-	}
-	return "SELECT note_in_" + table + "('{{name}}')"
-}
-
 func TestAUserThatCannotLogInIsNotIssued(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.connect(m.srv.Addr, nil)
