@@ -32,7 +32,7 @@ func TestSessionsWithoutPerformanceSchema(t *testing.T) {
 		"a view shows its definer only in a function": viewShowsItsDefinerOnlyInAFunction,
 		"a kept definer's session is named":           keptDefinersSessionIsNamed,
 		"failed statements are still reported":        failedStatementsAreReportedBesideASession,
-		"a static role warns":                         staticRoleWarns,
+		"a rotation after a leak is no success":       leakIsNoSuccess,
 	}
 	if !dbtest.IsMySQL() { // it does not replace a program that runs
 		tests["callers of a replaced program are watched"] = callersOfAReplacedProgramAreWatched
@@ -285,7 +285,7 @@ func busyIsUnknownWithoutDefiners(t *testing.T, p *programs) {
 	<-hidden.done
 }
 
-func staticRoleWarns(t *testing.T, p *programs) {
+func leakIsNoSuccess(t *testing.T, p *programs) {
 	p.srv.Exec(t, "CREATE USER shop_a, shop_b", "GRANT ALL ON test.* TO shop_a, shop_b",
 		"CREATE DEFINER = shop_a PROCEDURE test.of_shop_a() DO "+atGate, "CREATE DEFINER = shop_b PROCEDURE test.of_shop_b() DO "+atGate)
 	p.write("static-roles/shop", map[string]any{"db_name": "main", "usernames": "shop_a,shop_b", "rotation_period": "1h", "overlap": "10m"})
@@ -293,12 +293,8 @@ func staticRoleWarns(t *testing.T, p *programs) {
 	must(t, err)
 	user, password := creds.Data["username"].(string), creds.Data["password"].(string)
 	other, own := p.call(t, "visitor", "p", "CALL of_"+user+"()"), p.call(t, user, password, "DO "+atGate)
-	resp, err := p.do(backend.Write, "rotate-role/shop", map[string]any{"skip_overlap": true})
-	must(t, err)
-	if resp == nil {
-		t.Fatal("the rotation has no warning")
-	}
-	wantPart(t, strings.Join(resp.Warnings, "\n"), "the former account "+user+" is disabled, but a session may still be open")
+	_, err = p.do(backend.Write, "rotate-role/shop", map[string]any{"skip_overlap": true})
+	wantError(t, err, lease.Upstream, "the new password is active", "a session may still be open")
 	p.openGate(t)
 	own.wantEnded(t, true)
 	other.wantEnded(t, false)
@@ -353,7 +349,8 @@ func failedScanPreventsNoKill(t *testing.T, p *programs) {
 	p.wantGone(t, leased)
 
 	leaked := p.call(t, creds.Data["username"].(string), creds.Data["password"].(string), "DO "+atGate)
-	p.write("rotate-role/shop", map[string]any{"skip_overlap": true})
+	_, err = p.do(backend.Write, "rotate-role/shop", map[string]any{"skip_overlap": true})
+	wantError(t, err, lease.Upstream, "the new password is active")
 	p.openGate(t)
 	leaked.wantEnded(t, true)
 }
