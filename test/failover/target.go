@@ -80,7 +80,7 @@ func (t *target) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// This path is the target of the mount that hangTarget uses. Nothing is ever created there.
 	if r.URL.Path == "/stuck" {
 		t.linger(r.Context(), c)
-		w.WriteHeader(http.StatusNotFound)
+		w.WriteHeader(http.StatusGone)
 		return
 	}
 
@@ -152,11 +152,11 @@ func (t *target) act(c call) (status int, e history.Event) {
 		return http.StatusOK, history.Event{Verb: history.Destroyed, Name: c.Name, Lease: c.Lease}
 	case c.Action == "revoke":
 		t.again++
-		return http.StatusNotFound, e
+		return http.StatusGone, e
 	case c.Action == "renew" && there:
 		return http.StatusNoContent, e
 	}
-	return http.StatusNotFound, e
+	return http.StatusGone, e
 }
 
 // held returns a copy of the credentials that the target holds: lease IDs by external name.
