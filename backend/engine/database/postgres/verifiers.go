@@ -92,17 +92,15 @@ var (
 	// It matches a quoted name with two dashes too, so that they begin no comment.
 	ignored = regexp.MustCompile(`["'][\w-]+--[\w-]*["']|--[^\n]*|(?s:/\*.*?\*/)|;\s*'`)
 
-	// awaitsPassword matches the text before a role's password, also in a DO block that assembles the statement.
-	awaitsPassword = regexp.MustCompile(`(?i)\b(?:CREATE|ALTER)\s+(?:ROLE|USER|GROUP)\b[^;]*\bPASSWORD\b[^;]*$`)
+	// awaitsPassword matches the text before a role's password, also in a DO block that assembles the statement. The text of
+	// a format may go on with other statements after the password's placeholder.
+	awaitsPassword = regexp.MustCompile(`(?i)\b(?:CREATE|ALTER)\s+(?:ROLE|USER|GROUP)\b[^;]*\bPASSWORD\b(?:\s+%\S*L[^'$]*)?[^;]*$`)
 	// usesPassword matches text that makes another use of a password after all: it logs in elsewhere, or computes the hash itself.
-	usesPassword = regexp.MustCompile(`(?i)(?:\bUSER\s+MAPPING\b|\bmd5\s*\()[^;]*$`)
+	usesPassword = regexp.MustCompile(`(?i)(?:\bUSER\s+MAPPING\b[^'$]*|\bmd5\s*\()[^;]*$`)
 )
 
-var (
-	// setsPassword and passesOn tell of a DO block whether it gives a role a password, and whether that may go anywhere else too.
-	setsPassword = regexp.MustCompile(`(?is)^\s*DO\b.*\b(?:CREATE|ALTER)\s+(?:ROLE|USER|GROUP)\b[^;]*\bPASSWORD\b`)
-	passesOn     = regexp.MustCompile(`(?i)\b(?:PERFORM|CALL|INSERT|UPDATE|MERGE|MAPPING|COMMENT|NOTIFY|dblink\w*|md5|crypt|digest)\b`)
-)
+// assigns matches the text before a value that a DO block puts into a variable. Its group is the variable's name.
+var assigns = regexp.MustCompile(`(?is)^.*(?:\bDECLARE\s|\bBEGIN\s|;)\s*(\w+)[\w\s()]*(?::?=|\bDEFAULT)\s*E?$`)
 
 // replacePassword returns a statement with a verifier in place of each quoted password that it gives to a role.
 func replacePassword(statement, password, verifier string) string {
@@ -110,18 +108,31 @@ func replacePassword(statement, password, verifier string) string {
 	parts := strings.Split(statement, quoted)
 
 	text := parts[0]
-	for _, part := range parts[1:] {
-		if code := ignored.ReplaceAllString(text, " "); awaitsPassword.MatchString(code) && !usesPassword.MatchString(code) {
-			text += "'" + verifier + "'" + part
+	for i := 1; i < len(parts); i++ {
+		before := ignored.ReplaceAllString(strings.Join(parts[:i], "''"), " ")
+		after := ignored.ReplaceAllString(strings.Join(parts[i:], "''"), " ")
+		if goesToRole(before) || variableGoesToRole(before, after) {
+			text += "'" + verifier + "'" + parts[i]
 		} else {
-			text += quoted + part
+			text += quoted + parts[i]
 		}
 	}
-
-	// A block may keep the password in a variable. If none was found above, and it has no other use for one, each of them is the role's.
-	code := ignored.ReplaceAllString(strings.Join(parts, " "), " ")
-	if text == statement && setsPassword.MatchString(code) && !passesOn.MatchString(code) && !callsUnknown(code) {
-		return strings.Join(parts, "'"+verifier+"'")
-	}
 	return text
+}
+
+// goesToRole reports whether the value at the end of some code becomes a role's password.
+func goesToRole(code string) bool {
+	return awaitsPassword.MatchString(code) && !usesPassword.MatchString(code)
+}
+
+// variableGoesToRole reports whether the value between two pieces of code is put into a variable that is used as a role's password, and for
+// nothing else.
+func variableGoesToRole(before, after string) bool {
+	variable := assigns.FindStringSubmatch(before)
+	if variable == nil {
+		return false
+	}
+
+	uses := regexp.MustCompile(`(?i)\b`+variable[1]+`\b`).FindAllStringIndex(after, -1)
+	return len(uses) > 0 && !slices.ContainsFunc(uses, func(use []int) bool { return !goesToRole(after[:use[1]]) })
 }
