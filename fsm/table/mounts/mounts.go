@@ -24,6 +24,7 @@ const (
 type Table struct {
 	byID       ordered.Map[string, *lease.Mount] // the mounts by UUID
 	paths      map[string]string                 // the UUIDs of the mounts, by table.Key(namespace, path)
+	byPath     ordered.Map[string, *lease.Mount] // the mounts by the same key, for those of one namespace
 	namespaces ordered.Map[string, *Namespace]   // by ID
 	nsPaths    ordered.Map[string, *Namespace]   // by path
 	usage      *table.Usage
@@ -32,7 +33,7 @@ type Table struct {
 // New returns a table with the root namespace alone, which records its mounts and namespaces in usage. Dropping them there is up to the
 // caller, since a mount that is removed may only be moving.
 func New(usage *table.Usage) Table {
-	return Table{byID: ordered.NewMap[string, *lease.Mount](), paths: make(map[string]string),
+	return Table{byID: ordered.NewMap[string, *lease.Mount](), paths: make(map[string]string), byPath: ordered.NewMap[string, *lease.Mount](),
 		namespaces: ordered.NewMap[string, *Namespace](), nsPaths: ordered.NewMap[string, *Namespace](), usage: usage}
 }
 
@@ -107,9 +108,10 @@ func (t *Table) Where(wanted func(*lease.Mount) bool) (found []*lease.Mount) {
 }
 
 // In returns a namespace's mounts by path.
-func (t *Table) In(namespace string) []*lease.Mount {
-	list := t.Where(func(m *lease.Mount) bool { return m.Namespace == namespace })
-	slices.SortFunc(list, func(a, b *lease.Mount) int { return strings.Compare(a.Path, b.Path) })
+func (t *Table) In(namespace string) (list []*lease.Mount) {
+	for _, m := range table.Prefixed(t.byPath, table.Key(namespace, "")) {
+		list = append(list, m)
+	}
 	return list
 }
 
@@ -305,6 +307,7 @@ func (t *Table) Move(m *lease.Mount) {
 func (t *Table) Remove(id string) {
 	if m, there := t.byID.Delete(id); there {
 		delete(t.paths, table.Key(m.Namespace, m.Path))
+		t.byPath.Delete(table.Key(m.Namespace, m.Path))
 	}
 }
 
@@ -319,6 +322,7 @@ func (t *Table) putChecked(m *lease.Mount) (*lease.Mount, *lease.Error) {
 func (t *Table) put(m *lease.Mount) *lease.Mount {
 	t.byID.Set(m.ID, m)
 	t.paths[table.Key(m.Namespace, m.Path)] = m.ID
+	t.byPath.Set(table.Key(m.Namespace, m.Path), m)
 	t.usage.PutMount(m.ID, m.Namespace, Size(m.Description, m.Options))
 	return m
 }

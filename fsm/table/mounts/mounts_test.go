@@ -1,6 +1,7 @@
 package mounts
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,6 +29,29 @@ func TestAtFindsTheLongestMountInAPathOfAnyLength(t *testing.T) {
 	} {
 		if found := mounts.At("", c.path) != nil; found != c.found {
 			t.Errorf("%s: found is %t, want %t", c.what, found, c.found)
+		}
+	}
+}
+
+func TestInReturnsTheMountsOfOneNamespaceAsTheyAreNow(t *testing.T) {
+	mounts := New(table.NewUsage())
+	for _, m := range []*lease.Mount{
+		{ID: "1", Namespace: "a", Path: "z/"}, {ID: "2", Namespace: "a", Path: "y/"}, {ID: "3", Namespace: "a", Path: "x/"},
+		{ID: "4", Namespace: "ab", Path: "other/"}, {ID: "5", Path: "root/"},
+	} {
+		mounts.put(m)
+	}
+
+	mounts.Remove("3")
+	mounts.Move(&lease.Mount{ID: "1", Namespace: "a", Path: "z/", MovingTo: "b/"})
+
+	for namespace, want := range map[string][]string{"a": {"b/", "y/"}, "": {"root/"}, "none": nil} {
+		var got []string
+		for _, m := range mounts.In(namespace) {
+			got = append(got, m.Path)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the namespace %q has %q, want %q", namespace, got, want)
 		}
 	}
 }
