@@ -201,7 +201,7 @@ func (c *core) checkPrefixes() error {
 	bySearch := func(l *lease.Lease) bool {
 		return slices.ContainsFunc(slices.Collect(c.jobs.Sweeping), func(j *lease.Job) bool {
 			sel := j.Selector
-			return sel.Kind == lease.SelectFound && j.ID > l.Seq && sel.Namespace == l.Namespace && c.matches(l, sel.Criteria)
+			return sel.Kind == lease.SelectFound && j.Covers() > l.Seq && sel.Namespace == l.Namespace && c.matches(l, sel.Criteria)
 		})
 	}
 	for _, r := range c.byIssue() {

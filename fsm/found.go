@@ -38,8 +38,7 @@ func (c *core) applyRevokeFound(r *Result, m *command.RevokeFound) {
 
 	sel := lease.Selector{Kind: lease.SelectFound, Namespace: m.Namespace, Display: m.Display, Criteria: &criteria}
 
-	// A search for nothing but a prefix becomes an ordinary job for that prefix. Its leases are then counted as revoked at once, and a
-	// repeated request continues the same job.
+	// A search for nothing but a prefix becomes an ordinary job for that prefix. Its leases are then counted as revoked at once.
 	if onlyPrefix(criteria) {
 		sel = lease.Selector{Kind: lease.SelectPrefix, Namespace: m.Namespace, Value: criteria.Prefix, Display: criteria.Prefix}
 	}
@@ -71,7 +70,7 @@ func (s *sweep) found() bool {
 
 		looked++
 		s.j.Cursor = l.ID
-		if s.takes(l) && l.Seq < s.j.ID && s.c.matches(l, sel.Criteria) {
+		if s.takes(l) && l.Seq < s.j.Covers() && s.c.matches(l, sel.Criteria) {
 			found = append(found, l)
 			token = l.Kind == lease.OfToken
 		}

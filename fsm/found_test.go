@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -46,4 +47,58 @@ func TestASearchWhosePaceChangesSchedulesEachLeaseOnce(t *testing.T) {
 		t.Errorf("%d leases are due after two seconds at one a second, want 3", got)
 	}
 	w.check()
+}
+
+func TestARepeatedSearchContinuesItsJob(t *testing.T) {
+	w := levelFive(t, 0)
+	w.must(&command.SetFeatureLevel{Level: feature.RepeatedSearches})
+	w.target("db/creds/1", rootHash, time.Hour)
+	first := w.revokeMountBySearch()
+	w.attempt(true, "db/creds/1")
+
+	// The repeat ends what was issued before it at once, and nothing that comes later.
+	w.target("db/creds/2", rootHash, time.Hour)
+	again := w.must(&command.RevokeFound{Criteria: &command.Criteria{MountId: targetMnt}, Cause: "revoked"})[0].Job.ID
+	w.target("db/creds/3", rootHash, time.Hour)
+	w.wantStatus("revoking", "db/creds/1", "db/creds/2")
+	w.check()
+
+	w.sweep(again, 2)
+	w.wantStatus("revoking", "db/creds/1", "db/creds/2")
+	w.wantStatus("active", "db/creds/3")
+	if open := w.openJobs(); again != first || len(open) != 1 || open[0].Total != 2 {
+		t.Errorf("the repeat of job %d is job %d, and %+v are open; want only the first, with 2 leases", first, again, open)
+	}
+
+	// The lease that had failed does not wait for its next attempt.
+	w.attempt(false, "db/creds/1", "db/creds/2")
+	if j := w.job(first); j.State != lease.JobFinished {
+		t.Errorf("got %+v, want it finished", j)
+	}
+	w.check()
+}
+
+func TestWhichSearchesGetAJobOfTheirOwn(t *testing.T) {
+	byMount := &command.Criteria{MountId: targetMnt}
+	for name, c := range map[string]struct {
+		level    uint32
+		paused   bool
+		criteria *command.Criteria
+	}{
+		"below the feature level": {feature.RepeatedSearches - 1, false, byMount},
+		"beside a paused job":     {feature.RepeatedSearches, true, byMount},
+		"with other criteria":     {feature.RepeatedSearches, false, &command.Criteria{MountId: targetMnt, Prefix: "db"}},
+	} {
+		w := levelFive(t, 3)
+		w.must(&command.SetFeatureLevel{Level: c.level})
+		first := w.revokeMountBySearch()
+		if c.paused {
+			w.must(&command.PaceJob{Job: first, Paused: true})
+		}
+
+		if w.must(&command.RevokeFound{Criteria: c.criteria, Cause: "revoked"})[0].Job.ID == first {
+			t.Errorf("%s: the search has continued the first job", name)
+		}
+		w.check()
+	}
 }

@@ -53,8 +53,8 @@ func (c *core) openJob(sel lease.Selector, cause lease.Cause, force bool) *lease
 	return j
 }
 
-// openFor returns a copy of the open job with the same selector and the same effect, or nil. Only the jobs of prefixes, mounts and
-// namespaces are repeated. A token ends only once, and tidy jobs skip leases that have ended.
+// openFor returns a copy of the open job with the same selector and the same effect, or nil. Only the jobs of prefixes, searches, mounts
+// and namespaces are repeated. A token ends only once, and tidy jobs skip leases that have ended.
 func (c *core) openFor(sel lease.Selector, cause lease.Cause, force bool) *lease.Job {
 	if c.level < feature.OneJob {
 		return nil
@@ -65,6 +65,10 @@ func (c *core) openFor(sel lease.Selector, cause lease.Cause, force bool) *lease
 	switch sel.Kind {
 	case lease.SelectPrefix:
 		ids = c.jobs.OfPrefix(sel.Namespace, sel.Value)
+	case lease.SelectFound:
+		if c.level >= feature.RepeatedSearches {
+			ids = c.jobs.OfSearch(sel.Namespace, *sel.Criteria)
+		}
 	case lease.SelectMount:
 		if m, ok := c.mounts.Get(sel.Value); ok {
 			ids = []uint64{m.Tainted}
@@ -75,11 +79,12 @@ func (c *core) openFor(sel lease.Selector, cause lease.Cause, force bool) *lease
 		}
 	}
 
-	// The newest job is preferred. A paused job of a prefix is not repeated, since it would hold back the leases that were issued below its
-	// prefix since.
+	// The newest job is preferred. A paused job of a prefix or a search is not repeated, since it would hold back the leases that were
+	// issued since.
+	takesNewLeases := sel.Kind == lease.SelectPrefix || sel.Kind == lease.SelectFound
 	for _, id := range slices.Backward(ids) {
 		j := c.jobs.Edit(id)
-		if j == nil || (j.Paused && sel.Kind == lease.SelectPrefix && c.level >= feature.FirmPauses) {
+		if j == nil || (j.Paused && takesNewLeases && c.level >= feature.FirmPauses) {
 			continue
 		}
 		if j.State != lease.JobFinished && j.Cause == cause && j.Force == force {

@@ -21,17 +21,18 @@ type Table struct {
 	byID    ordered.Map[uint64, *lease.Job]
 	changed func(id uint64) // wakes the callers that watch a job
 
-	open      ordered.Set[uint64]       // jobs that have not finished
-	sweeping  ordered.Set[uint64]       // jobs that are still marking leases
-	paused    ordered.Set[uint64]       // open jobs that are paused
-	tidying   ordered.Set[uint64]       // tidy jobs that are still marking leases
-	lastTidy  uint64                    // the job that LastTidy returns
-	searching map[uint64]lease.Selector // the selectors of sweeping jobs of searches, by job ID
-	finished  ordered.Tree[*lease.Job]  // finished jobs, by (Finished, ID)
-	waiting   map[uint64][]uint64       // the jobs that wait for a job, by its ID
+	open      ordered.Set[uint64]      // jobs that have not finished
+	sweeping  ordered.Set[uint64]      // jobs that are still marking leases
+	paused    ordered.Set[uint64]      // open jobs that are paused
+	tidying   ordered.Set[uint64]      // tidy jobs that are still marking leases
+	lastTidy  uint64                   // the job that LastTidy returns
+	searching map[uint64]*lease.Job    // the sweeping jobs of searches, by ID
+	finished  ordered.Tree[*lease.Job] // finished jobs, by (Finished, ID)
+	waiting   map[uint64][]uint64      // the jobs that wait for a job, by its ID
 
 	byPrefix map[string]jobsOfPrefix // the open jobs of a prefix, by table.Key(namespace, prefix)
 	covered  map[string]uint64       // by the same key, the highest Job.Covers of its sweeping jobs
+	bySearch map[search][]uint64     // the open jobs of a search, in order of their IDs
 
 	unmatched map[uint64]ordered.Set[string] // the IDs of the leases that EachUnmatched visits, by job
 	suspended map[uint64]int                 // by job: how many of the leases that it counts are suspended
@@ -45,8 +46,8 @@ func New(changed func(id uint64)) Table {
 		finished: ordered.NewTree(func(a, b *lease.Job) bool {
 			return a.Finished < b.Finished || (a.Finished == b.Finished && a.ID < b.ID)
 		}),
-		searching: make(map[uint64]lease.Selector), waiting: make(map[uint64][]uint64),
-		byPrefix: make(map[string]jobsOfPrefix), covered: make(map[string]uint64),
+		searching: make(map[uint64]*lease.Job), waiting: make(map[uint64][]uint64),
+		byPrefix: make(map[string]jobsOfPrefix), covered: make(map[string]uint64), bySearch: make(map[search][]uint64),
 		unmatched: make(map[uint64]ordered.Set[string]), suspended: make(map[uint64]int),
 	}
 }
@@ -171,10 +172,7 @@ func (t *Table) index(j *lease.Job) {
 	case lease.SelectPrefix:
 		t.indexPrefix(j)
 	case lease.SelectFound:
-		delete(t.searching, j.ID)
-		if sweeping {
-			t.searching[j.ID] = j.Selector
-		}
+		t.indexSearch(j)
 	case lease.SelectOwnerless:
 		include(t.tidying, j.ID, sweeping)
 		if sweeping {

@@ -48,6 +48,31 @@ func (t *Table) OfPrefix(namespace, prefix string) []uint64 {
 	return t.byPrefix[table.Key(namespace, prefix)].open
 }
 
+// search is what the jobs of one search have in common.
+type search struct {
+	namespace string
+	criteria  lease.Criteria
+}
+
+// indexSearch updates the indexes of jobs by search after a job has changed.
+func (t *Table) indexSearch(j *lease.Job) {
+	delete(t.searching, j.ID)
+	if j.State == lease.JobSweeping {
+		t.searching[j.ID] = j
+	}
+
+	key := search{j.Selector.Namespace, *j.Selector.Criteria}
+	t.bySearch[key] = table.KeepSorted(t.bySearch[key], j.ID, j.State != lease.JobFinished)
+	if len(t.bySearch[key]) == 0 {
+		delete(t.bySearch, key)
+	}
+}
+
+// OfSearch returns the IDs of the open jobs with exactly these criteria, in order. They are valid until the table changes.
+func (t *Table) OfSearch(namespace string, criteria lease.Criteria) []uint64 {
+	return t.bySearch[search{namespace, criteria}]
+}
+
 // Covers reports whether a job that sweeps a prefix or the results of a search has ended l. matches reports whether a lease meets the
 // criteria of a search.
 func (t *Table) Covers(l *lease.Lease, matches func(*lease.Lease, *lease.Criteria) bool) bool {
@@ -55,9 +80,8 @@ func (t *Table) Covers(l *lease.Lease, matches func(*lease.Lease, *lease.Criteri
 		return true
 	}
 
-	// The ID of a job is a sequence number, so a search covers the leases with a lower one.
-	for id, sel := range t.searching {
-		if id > l.Seq && l.Namespace == sel.Namespace && matches(l, sel.Criteria) {
+	for _, j := range t.searching {
+		if j.Covers() > l.Seq && l.Namespace == j.Selector.Namespace && matches(l, j.Selector.Criteria) {
 			return true
 		}
 	}
