@@ -8,6 +8,8 @@
 //  3. If requests wait, the next turn goes to the account that holds least, and within it to the part that holds least. Equals take turns,
 //     and the requests of one part are served in their order.
 //
+// Limits of the same resource can share a Pool, which keeps their sum within what there is.
+//
 // Work that is planned in rounds, and does not wait in a limit, gets the order of the third rule from InTurn.
 //
 // A limit has no settings for tenants, and remembers nothing of an account that neither holds nor waits.

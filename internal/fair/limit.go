@@ -9,10 +9,11 @@ type Config struct {
 	// Reserve is how much there is beyond Size for accounts that hold little. Zero means a quarter of Size, and at least 1. See also
 	// NoReserve.
 	Reserve int64
-	// PartMayGrow protects the parts of an account from each other where requests do not wait: TryAcquire and TryGrow refuse what it does
-	// not allow. held is what the part has, total what its account could have at most by now, and left how much of that is not taken. If it
-	// is nil, one part may have all.
+	// PartMayGrow protects the parts of an account from each other: a part gets no more while it returns false. held is what the part has,
+	// total what its account could have at most by now, and left how much of that is not taken. If it is nil, one part may have all.
 	PartMayGrow func(held, left, total int64) bool
+	// Pool, unless it is nil, lowers Size and Reserve to what it has left for this limit.
+	Pool *Pool
 }
 
 // NoReserve is the Config.Reserve of a resource whose turns are short, and of which there is not one more to give.
@@ -30,6 +31,7 @@ type Limit struct {
 	cfg Config
 
 	mu                   sync.Mutex           // guards the fields below, and those of all accounts, parts and shares
+	size, reserve        int64                // those of cfg, or less in a pool; see refit
 	used                 int64                // what is taken of Size; may exceed it
 	reserved             int64                // what is taken of Reserve
 	reservedWithoutToken int64                // how much of that the accounts without a token hold
@@ -63,7 +65,7 @@ func New(cfg Config) *Limit {
 	case NoReserve:
 		cfg.Reserve = 0
 	}
-	return &Limit{cfg: cfg, accounts: make(map[Account]*account)}
+	return &Limit{cfg: cfg, size: cfg.Size, reserve: cfg.Reserve, accounts: make(map[Account]*account)}
 }
 
 // Size returns Config.Size.
@@ -83,6 +85,7 @@ func (l *Limit) Used() int64 {
 func (l *Limit) Usage(name Account) (held, room int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.refit()
 
 	a := l.accounts[name]
 	if a == nil {
@@ -144,16 +147,13 @@ func (l *Limit) forget(s *Share) {
 
 // tryGrow adds an amount to a share, if the rules allow that without waiting.
 func (l *Limit) tryGrow(s *Share, amount int64) bool {
-	a := s.part.account
-	if mayGrow := l.cfg.PartMayGrow; mayGrow != nil {
-		left := l.roomFor(a)
-		if !mayGrow(s.part.held, left, a.held+left) {
-			return false
-		}
+	l.refit()
+	if !l.mayGrow(s.part) {
+		return false
 	}
 
 	// A request that cannot wait may pass those of its own account, but not those of an account that holds less.
-	next := leastOf(l.waiting)
+	a, next := s.part.account, l.nextAccount()
 	othersFirst := next != nil && next.held < a.held
 
 	switch {
@@ -167,29 +167,38 @@ func (l *Limit) tryGrow(s *Share, amount int64) bool {
 	return true
 }
 
+// mayGrow reports whether Config.PartMayGrow lets a part have more.
+func (l *Limit) mayGrow(p *part) bool {
+	if l.cfg.PartMayGrow == nil {
+		return true
+	}
+	left := l.roomFor(p.account)
+	return l.cfg.PartMayGrow(p.held, left, p.account.held+left)
+}
+
 // fits reports whether an amount is idle. Any amount fits while less than a quarter is taken. Otherwise one that is larger than the size
 // could never be had, and a large one only when nobody else has anything.
 func (l *Limit) fits(amount int64) bool {
-	return l.used+amount <= l.cfg.Size || 4*l.used < l.cfg.Size
+	return l.used+amount <= l.size || 4*l.used < l.size
 }
 
 // roomFor returns how much more an account can have: what is idle, or its part of the reserve if that is more.
-func (l *Limit) roomFor(a *account) int64 { return max(l.cfg.Size-l.used, l.reserveFor(a)) }
+func (l *Limit) roomFor(a *account) int64 { return max(l.size-l.used, l.reserveFor(a)) }
 
 // reserveFor returns how much more of the reserve an account may have.
 func (l *Limit) reserveFor(a *account) int64 {
-	if 2*(a.held-a.reserved) >= l.cfg.Size {
+	if 2*(a.held-a.reserved) >= l.size {
 		return 0
 	}
 
 	// The half is rounded up, so that the last unit can be used too.
-	leftByOthers := l.cfg.Reserve - (l.reserved - a.reserved)
+	leftByOthers := l.reserve - (l.reserved - a.reserved)
 	room := (leftByOthers+1)/2 - a.reserved
 
 	// Anybody can act for all accounts that need no token, and could otherwise halve the reserve once for each tenant. So they have
 	// a quarter of it, which they divide by the same rule.
 	if a.name.needsNoToken() {
-		leftByOthers = (l.cfg.Reserve+3)/4 - (l.reservedWithoutToken - a.reserved)
+		leftByOthers = (l.reserve+3)/4 - (l.reservedWithoutToken - a.reserved)
 		room = min(room, (leftByOthers+1)/2-a.reserved)
 	}
 	return max(room, 0)
@@ -199,6 +208,9 @@ func (l *Limit) reserveFor(a *account) int64 {
 func (l *Limit) charge(s *Share, used, reserved int64) {
 	l.used += used
 	l.reserved += reserved
+	if l.cfg.Pool != nil {
+		l.cfg.Pool.used.Add(used + reserved)
+	}
 	if s.part.account.name.needsNoToken() {
 		l.reservedWithoutToken += reserved
 	}

@@ -1,6 +1,7 @@
 package fair
 
 import (
+	"cmp"
 	"context"
 	"slices"
 )
@@ -16,8 +17,9 @@ type waiter struct {
 // requests that wait: each has a connection, and a deadline.
 func (l *Limit) Acquire(ctx context.Context, owner Owner, amount int64) (*Share, error) {
 	l.mu.Lock()
+	l.refit()
 	s := l.newShare(owner)
-	if len(l.waiting) == 0 && l.fits(amount) {
+	if len(l.waiting) == 0 && l.fits(amount) && l.mayGrow(s.part) {
 		l.charge(s, amount, 0)
 		l.mu.Unlock()
 		return s, nil
@@ -68,9 +70,14 @@ func (l *Limit) dequeue(w *waiter) {
 
 // serve grants shares to waiters for as long as the rules allow.
 func (l *Limit) serve() {
+	if len(l.waiting) == 0 {
+		return
+	}
+	l.refit()
+
 	// What is idle is kept for the request whose turn it is, even if it is not enough yet. Otherwise small requests would starve it.
-	for len(l.waiting) > 0 {
-		w := leastOf(l.waiting).next()
+	for a := l.nextAccount(); a != nil; a = l.nextAccount() {
+		w := a.next()
 		if !l.fits(w.amount) {
 			break
 		}
@@ -83,7 +90,7 @@ func (l *Limit) serve() {
 	for {
 		i := slices.IndexFunc(l.waiting, func(a *account) bool {
 			room := l.reserveFor(a)
-			return room > 0 && a.next().amount <= room
+			return room > 0 && a.next().amount <= room && l.mayGrow(leastOf(a.waiting))
 		})
 		if i < 0 {
 			return
@@ -111,17 +118,20 @@ func (l *Limit) grant(w *waiter) {
 // next returns the waiter whose turn it is within an account that waits.
 func (a *account) next() *waiter { return leastOf(a.waiting).waiting[0] }
 
-func (a *account) holds() int64 { return a.held }
-func (p *part) holds() int64    { return p.held }
-
-// leastOf returns the first of those in a queue that hold least, nil if the queue is empty.
-func leastOf[T interface{ holds() int64 }](queue []T) (least T) {
-	for i, candidate := range queue {
-		if i == 0 || candidate.holds() < least.holds() {
-			least = candidate
+// nextAccount returns the account whose turn it is: the first of those that hold least, and have a waiting part that may grow. It returns
+// nil if there is none.
+func (l *Limit) nextAccount() (least *account) {
+	for _, a := range l.waiting {
+		if (least == nil || a.held < least.held) && l.mayGrow(leastOf(a.waiting)) {
+			least = a
 		}
 	}
 	return least
+}
+
+// leastOf returns the first of the parts that hold least.
+func leastOf(queue []*part) *part {
+	return slices.MinFunc(queue, func(a, b *part) int { return cmp.Compare(a.held, b.held) })
 }
 
 // without removes an element from a queue, if it is there.

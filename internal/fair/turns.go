@@ -1,6 +1,7 @@
 package fair
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 )
@@ -15,10 +16,11 @@ type Queue[T any] struct {
 // in the given order. It uses the queues up.
 func InTurn[T any](queues []Queue[T]) iter.Seq[T] {
 	isEmpty := func(q Queue[T]) bool { return len(q.Items) == 0 }
+	byHeld := func(a, b Queue[T]) int { return cmp.Compare(a.Held, b.Held) }
 
 	return func(yield func(T) bool) {
 		for queues = slices.DeleteFunc(queues, isEmpty); len(queues) > 0; queues = slices.DeleteFunc(queues, isEmpty) {
-			least := leastOf(queues).Held
+			least := slices.MinFunc(queues, byHeld).Held
 			for i, q := range queues {
 				if q.Held > least {
 					continue
@@ -32,5 +34,3 @@ func InTurn[T any](queues []Queue[T]) iter.Seq[T] {
 		}
 	}
 }
-
-func (q Queue[T]) holds() int64 { return int64(q.Held) }
