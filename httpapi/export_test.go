@@ -93,7 +93,13 @@ func ResponseBudget(s *Server) int64 { return s.pipeline.budget.bytes.Used() }
 // BodyBudget returns the bytes that requests hold for their bodies, and for the work on them.
 func BodyBudget(s *Server) int64 {
 	r := s.pipeline.bodies
-	return r.work.Used() + r.held.Used() + r.heldByIssuances.Used()
+	return r.work.Used() + r.held.Used() + r.heldByIssuances.Used() + r.queued.Used()
+}
+
+// InFlight returns the bytes that all requests hold of the node's budget.
+func InFlight(s *Server) int64 {
+	t := s.pipeline.targetCalls
+	return BodyBudget(s) + ResponseBudget(s) + t.served.Used() + t.forwarded.Used() + t.older.Used()
 }
 
 // WaiterMemory is what a call is charged while it waits for a lock.
@@ -131,8 +137,15 @@ func HoldCPUTurns(s *Server, tenant string) (free func()) {
 // FillTargetCalls takes all the calls to targets that the issuances of a tenant can have by themselves.
 func FillTargetCalls(s *Server, tenant string) {
 	t := s.pipeline.targetCalls
-	t.served.Empty(callsOf(tenant).Issuing()).Adjust(maxServed)
-	t.forwarded.Empty(callsOf(tenant).Issuing()).Adjust(maxForwarded)
+	t.served.Empty(callsOf(tenant).Issuing()).Adjust(maxServed * waiterMemory)
+	t.forwarded.Empty(callsOf(tenant).Issuing()).Adjust(maxForwarded * waiterMemory)
+}
+
+// HoldTargetCalls takes all the calls to targets that the leader has for one account, apart from the reserve, until free is called.
+func HoldTargetCalls(s *Server, tenant string) (free func()) {
+	share := s.pipeline.targetCalls.served.Empty(callsOf(tenant))
+	share.Adjust(maxServed * waiterMemory)
+	return share.Release
 }
 
 // ItemSize is the size of an item of a batch without what it points to, and ItemMemory what the budget counts for it.

@@ -87,6 +87,7 @@ func TestTheHistoryAtATimeFailsIfPoliciesHideSomeOfIt(t *testing.T) {
 	for policy, status := range map[string]int{
 		search + all: 200,
 		all:          403,
+		all + `path "sys/leases/search" { capabilities = ["read"] }`:                     403,
 		search + all + `path "sys/leases/lookup/one/admin*" { capabilities = ["deny"] }`: 403,
 		search + `path "sys/leases/lookup/+" { capabilities = ["list", "sudo"] }`:        403,
 	} {
@@ -110,5 +111,23 @@ func TestTheHistoryAtATimeNeedsTheRightToListEvenIfItIsEmpty(t *testing.T) {
 		got := w.call("GET", w.existedAt()+"&mount=one", searcher, "")
 
 		want(t, "for a token that searches, but lists nothing", got, 403)
+	})
+}
+
+func TestTheHistoryAtATimeSaysThatItHasLeftANamespaceOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newScopeWorld(t)
+		var policy strings.Builder
+		for _, ns := range scopePaths {
+			fmt.Fprintf(&policy, "path %q { capabilities = [\"read\", \"list\", \"sudo\"] }\n", ns+"sys/leases/*")
+		}
+		everywhere := w.policyToken("everywhere", policy.String())
+		partly := w.policyToken("partly", policy.String()+`path "b/sys/leases/search" { capabilities = ["deny"] }`)
+
+		for token, leftOut := range map[string]bool{everywhere: false, partly: true} {
+			if page, ok := w.pages(w.existedAt(), token, func() {}); !ok || page.NamespacesLeftOut != leftOut {
+				t.Errorf("got %+v, want a page with namespaces_left_out=%t", page, leftOut)
+			}
+		}
 	})
 }

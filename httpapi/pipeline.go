@@ -120,7 +120,8 @@ func newPipeline(cfg *Config, m *metrics) *pipeline {
 	}
 
 	locate := &locator{state: cfg.State, engines: cfg.Core.Router, barrier: cfg.Core.Barrier}
-	bodies := newBodyBudget(cfg)
+	inFlight := newInFlight(cfg)
+	bodies := newBodyBudget(cfg, inFlight)
 	p := &pipeline{
 		node:              cfg.Node,
 		state:             cfg.State,
@@ -143,10 +144,10 @@ func newPipeline(cfg *Config, m *metrics) *pipeline {
 		},
 		authorize:   newAuthorizer(cfg.State, cfg.Core.Router, cfg.Log, cfg.MemoryLimit),
 		audit:       &auditor{devices: cfg.Audit, state: cfg.State, stored: cfg.Core.AuditDevices, log: cfg.Log, metrics: m},
-		targetCalls: newTargetCalls(cfg),
+		targetCalls: newTargetCalls(cfg, inFlight),
 		waiting:     newWaitingCalls(bodies),
 		bodies:      bodies,
-		budget:      newResponseBudget(cfg.MemoryLimit),
+		budget:      newResponseBudget(cfg.MemoryLimit, inFlight),
 		limits:      newRateLimiter(cfg, forward),
 	}
 

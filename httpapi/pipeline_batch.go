@@ -17,15 +17,12 @@ import (
 // These are the limits for batches.
 const (
 	maxBatchItems = client.MaxBatch
-	maxApart      = 64 // items of one batch that wait for targets at the same time
 	auditGroup    = 64 // items of one batch whose audit records are waited for together
 )
 
 var (
-	errTooManyItems   = lease.Errorf(lease.TooLarge, "more than %d items: send several batches", maxBatchItems)
-	errTooManyBatches = lease.Errorf(lease.Limited, "too many batches at once: nothing was done, try again")
-	errWrappedBatch   = lease.Errorf(lease.Invalid, "a batch cannot be wrapped: send the request that you want wrapped separately")
-	errBatchTooSlow   = lease.Errorf(lease.Unavailable, "the batch ran out of time before this item: nothing was done, try again")
+	errTooManyItems = lease.Errorf(lease.TooLarge, "more than %d items: send several batches", maxBatchItems)
+	errWrappedBatch = lease.Errorf(lease.Invalid, "a batch cannot be wrapped: send the request that you want wrapped separately")
 )
 
 // batchHandlers serve sys/leases/batch. Each item is a call: it passes the pipeline's steps and reaches the handler of its route. The batch
@@ -70,6 +67,8 @@ type batch struct {
 	counted map[string]bool
 	// useLeft means that the request has consumed a use of a limited-use token, and that no item has been given that use yet.
 	useLeft bool
+	// hasRoom means that the batch was set aside before its first item, since all of them wait for targets.
+	hasRoom bool
 
 	// Items are much alike, so the last results of the lookups of route and token serve the next item while the state stays the same. Each
 	// new lookup would have to wait for the entry that is being applied.
@@ -93,8 +92,13 @@ func (h *batchHandlers) runBatch(c *call) (response, error) {
 		return response{}, err
 	}
 
+	b := h.newBatch(c)
+	if err := h.setAsideEarly(b, texts); err != nil {
+		return response{}, err
+	}
+
 	c.handler.nothingProposed = len(texts) == 0
-	parts, err := h.runParts(h.newBatch(c), texts)
+	parts, err := h.runParts(b, texts)
 	if err != nil {
 		h.pipeline.budget.release(c)
 		return response{}, err
@@ -291,77 +295,4 @@ func (h *batchHandlers) carryOut(it *batchItem) {
 		return
 	}
 	it.finish(resp, err)
-}
-
-// setAside ends the turn of a batch whose items are about to wait for targets, and charges it for the memory that it keeps meanwhile. If
-// that does not fit, it refuses those items. It returns the ones that may wait.
-func (h *batchHandlers) setAside(b *batch, parts []*batchPart, apart []*batchItem) []*batchItem {
-	whole := b.call
-	memory := int64(len(whole.body)) * bodyFactor
-	for _, part := range parts {
-		memory += int64(len(part.items)) * itemMemory
-	}
-
-	// Issuances have a budget of their own. If that is used up, the renewals and revocations of the same batch may still wait.
-	issues := func(it *batchItem) bool { return it.call.slots.issues }
-	if slices.ContainsFunc(apart, issues) {
-		if h.pipeline.bodies.setAside(whole, whole.slots.owner.Issuing(), memory) {
-			return apart
-		}
-		apart = refuseItems(apart, issues)
-	}
-
-	if len(apart) == 0 || h.pipeline.bodies.awaitAside(whole, whole.slots.owner, memory) {
-		return apart
-	}
-	return refuseItems(apart, func(*batchItem) bool { return true })
-}
-
-// refuseItems refuses the items that match because too many others wait, and returns the rest.
-func refuseItems(items []*batchItem, match func(*batchItem) bool) (rest []*batchItem) {
-	for _, it := range items {
-		if match(it) {
-			it.err = errTooManyBatches
-		} else {
-			rest = append(rest, it)
-		}
-	}
-	return rest
-}
-
-// runApart starts to carry out the items that may wait for targets. The function that it returns waits for them.
-func (h *batchHandlers) runApart(items []*batchItem) (finish func()) {
-	// Up to maxApart goroutines each take the next item until none is left.
-	var wg sync.WaitGroup
-	var next atomic.Int64
-	for range min(len(items), maxApart) {
-		wg.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(items)); i = next.Add(1) - 1 {
-				h.takeTurn(items[i])
-			}
-		})
-	}
-	return wg.Wait
-}
-
-// takeTurn carries out an item that may wait for a target. Its place among the calls to targets is claimed only now, and not for all
-// items at once.
-func (h *batchHandlers) takeTurn(it *batchItem) {
-	p, c := h.pipeline, &it.call
-	defer c.end()
-
-	// The item runs on a goroutine of its own, where a panic would end the process.
-	defer func() {
-		if fault := recover(); fault != nil {
-			p.logPanic(c, fault)
-			it.response, it.err = response{}, errInternal
-		}
-	}()
-
-	it.hasTurn = true
-	if c.ctx.Err() != nil {
-		it.err = errBatchTooSlow
-	} else if it.err = (steps{p.targetCalls.admit, p.budget.admit}).run(c); it.err == nil {
-		h.carryOut(it)
-	}
 }

@@ -14,7 +14,10 @@ import (
 	"github.com/leasehold/leasehold/lessor/replica"
 )
 
-var errIssuesNoLeases = lease.Errorf(lease.Invalid, "path: it issues no leases: send this request separately")
+var (
+	errIssuesNoLeases = lease.Errorf(lease.Invalid, "path: it issues no leases: send this request separately")
+	errItemSize       = lease.Errorf(lease.TooLarge, "the item is larger than %d bytes: send less", maxBody)
+)
 
 // itemPaths are the paths of the operations on a single lease.
 var itemPaths = map[string]string{
@@ -34,6 +37,7 @@ type batchItem struct {
 	recordsRefusal bool
 	hasBatchUse    bool  // it was given the use of a limited-use token that the batch has consumed
 	hasTurn        bool  // it runs beside the others, because it may wait for a target
+	isPutOff       bool  // its target had no place for it, so it has let the other items go first
 	charged        int64 // the bytes that it has taken from the batch's budget for responses
 
 	response response
@@ -97,6 +101,11 @@ func (it *batchItem) begin(b *batch, index int, text []byte) {
 
 // read takes an item's operation, path and parameters from its text. A request by itself has these in its method, URL and body.
 func (it *batchItem) read() error {
+	// Decoded JSON can take twenty times its size.
+	if len(it.text) > maxBody {
+		return errItemSize
+	}
+
 	c := &it.call
 	var err error
 	if c.params, err = jsoncodec.DecodeParameters(it.text); err != nil {

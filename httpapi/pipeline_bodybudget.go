@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// These divide a node's memory to give the budget for the work on large requests, and each of the two for requests that wait.
+	// These divide a node's memory to give the most that each limit has of the budget for requests in flight: that for the work on large
+	// requests and that for queued batches, and each of the two for requests that wait.
 	workShare    = 16
 	waitingShare = 3
-	// assumedMemory stands in for a memory limit that is unknown, in bytes.
-	assumedMemory = 4 << 30
 
 	// These are about how many bytes of memory a request takes for each byte of its body: the work on a single request, the work on a
-	// batch, and a batch that is forwarded, with its response.
+	// batch, a batch that is forwarded, with its response, and one that is queued.
 	bodyFactor      = 8
 	batchFactor     = 64
 	forwardedFactor = 4
+	queuedFactor    = 2
 	// itemMemory is about how much memory an item of a batch takes once it is admitted, apart from its parameters, in bytes.
 	itemMemory = 1600
 
@@ -46,18 +46,23 @@ type bodyBudget struct {
 	node interface{ Ready() bool }
 
 	work *fair.Limit // bytes for the requests that have their turn
-	// These are the bytes for requests that arrive or wait. They refuse what does not fit, since a request that waited for them would stay
-	// in memory too. Issuances that wait have their own, so that they cannot take what renewals and revocations need.
+	// These are the bytes for requests that arrive or wait. Issuances that wait have their own, so that they cannot take what renewals and
+	// revocations need.
 	held, heldByIssuances *fair.Limit
+	queued                *fair.Limit // bytes for the bodies of batches that wait for room in one of those two
 }
 
-func newBodyBudget(cfg *Config) *bodyBudget {
+func newBodyBudget(cfg *Config, inFlight *fair.Pool) *bodyBudget {
 	memory := int64(cmp.Or(cfg.MemoryLimit, assumedMemory))
+	forWork := fair.Config{Size: memory / workShare, Pool: inFlight}
+	forWaiting := fair.Config{Size: memory / waitingShare, Reserve: memory / workShare, Pool: inFlight}
+
 	return &bodyBudget{
 		node:            cfg.Node,
-		work:            fair.New(fair.Config{Size: memory / workShare}),
-		held:            fair.New(fair.Config{Size: memory / waitingShare, Reserve: memory / workShare}),
-		heldByIssuances: fair.New(fair.Config{Size: memory / waitingShare, Reserve: memory / workShare}),
+		work:            fair.New(forWork),
+		held:            fair.New(forWaiting),
+		heldByIssuances: fair.New(forWaiting),
+		queued:          fair.New(forWork),
 	}
 }
 
@@ -151,15 +156,18 @@ func (r *bodyBudget) beforeWaiting(c *call) error {
 	return nil
 }
 
+// heldBy returns the limit for what the requests of an owner keep while they wait.
+func (r *bodyBudget) heldBy(owner fair.Owner) *fair.Limit {
+	if owner.Kind == fair.Issuances {
+		return r.heldByIssuances
+	}
+	return r.held
+}
+
 // setAside ends the turn of a request, and charges owner for the memory that the request keeps while it waits. It changes nothing and
 // returns false if that does not fit.
 func (r *bodyBudget) setAside(c *call, owner fair.Owner, memory int64) bool {
-	limit := r.held
-	if owner.Kind == fair.Issuances {
-		limit = r.heldByIssuances
-	}
-
-	share := limit.TryAcquire(owner, memory)
+	share := r.heldBy(owner).TryAcquire(owner, memory)
 	if share == nil {
 		return false
 	}
@@ -169,17 +177,39 @@ func (r *bodyBudget) setAside(c *call, owner fair.Owner, memory int64) bool {
 	return true
 }
 
-// awaitAside is setAside for a batch of renewals and revocations, which is refused only as a last resort. It waits for room while its turn
-// lasts, since the turn covers its memory until then.
+// queueForRoom is setAside for a batch that has not begun, and so keeps little more than its body. It waits for room without its turn, up
+// to budgetTimeout.
+func (r *bodyBudget) queueForRoom(c *call, owner fair.Owner, memory int64) bool {
+	if r.setAside(c, owner, memory) {
+		return true
+	}
+
+	place := r.queued.TryAcquire(owner, waiterMemory+int64(len(c.body))*queuedFactor)
+	if place == nil {
+		return false
+	}
+	c.holdBody(place)
+	c.endTurn()
+
+	return r.awaitRoom(c, owner, memory, budgetTimeout)
+}
+
+// awaitAside is setAside for a batch whose renewals and revocations are admitted already, and are refused only as a last resort. It waits
+// for room while its turn lasts, since the turn covers its memory until then.
 func (r *bodyBudget) awaitAside(c *call, owner fair.Owner, memory int64) bool {
 	if r.setAside(c, owner, memory) {
 		return true
 	}
 
 	c.extendTurn()
-	ctx, cancel := context.WithTimeout(c.ctx, longestTurn)
+	return r.awaitRoom(c, owner, memory, longestTurn)
+}
+
+// awaitRoom is setAside with a wait of up to timeout.
+func (r *bodyBudget) awaitRoom(c *call, owner fair.Owner, memory int64, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
-	share, err := r.held.Acquire(ctx, owner, memory)
+	share, err := r.heldBy(owner).Acquire(ctx, owner, memory)
 	if err != nil {
 		return false
 	}

@@ -28,19 +28,25 @@ type teams struct {
 	background  sync.WaitGroup
 }
 
+// newTeams must be called in virtual time.
+func newTeams(t *testing.T, memoryLimit uint64) *teams {
+	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{lock.New(), kv.New()}})
+	r.memoryLimit = memoryLimit
+	r.server = r.serverOf(r.node, r.Core)
+
+	w := &teams{pair: newPairOf(t, r)}
+	w.loud = w.addTeam("loud")
+	w.quiet = w.addTeam("quiet")
+	w.sync()
+	return w
+}
+
 // atBothNodes runs a test in virtual time, once with the leader as the node that clients reach and once with the follower.
 func atBothNodes(t *testing.T, memoryLimit uint64, test func(t *testing.T, w *teams, node *httpapi.Server)) {
 	for _, name := range []string{"leader", "follower"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{lock.New(), kv.New()}})
-				r.memoryLimit = memoryLimit
-				r.server = r.serverOf(r.node, r.Core)
-				w := &teams{pair: newPairOf(t, r)}
-				w.loud = w.addTeam("loud")
-				w.quiet = w.addTeam("quiet")
-				w.sync()
-
+				w := newTeams(t, memoryLimit)
 				node := w.server
 				if name == "follower" {
 					node = w.second
@@ -104,7 +110,7 @@ func TestRenewalsWaitForNoIssuanceThatAwaitsItsTarget(t *testing.T) {
 		loudLogin := w.call("GET", "loud/db/creds/r", w.loud, "").str("lease_id")
 		w.sync()
 
-		// Each of these batches needs more than the whole budget for work. Only a few of them may wait.
+		// Each of these batches needs more than the whole budget for work. Only a few of them may begin, and the others are queued.
 		heal := w.Fake.Hang(fake.Create)
 		issuances := batchOf(700, `{"operation":"issue","path":"db/creds/r"}`)
 		var batches []<-chan reply
@@ -127,12 +133,10 @@ func TestRenewalsWaitForNoIssuanceThatAwaitsItsTarget(t *testing.T) {
 		if got := itemStatuses(t, <-few); got != "map[200:20]" {
 			t.Errorf("the issuances of another tenant: got the statuses %s, want all to succeed", got)
 		}
-		var issued []int
-		for _, batch := range batches {
-			issued = append(issued, strings.Count((<-batch).text, `{"status":200,`))
-		}
-		if got := fmt.Sprint(issued); got != "[700 700 700 700 0 0 0 0]" {
-			t.Errorf("the batches have issued %s leases, want all of the first four and none of the others", got)
+		for i, batch := range batches {
+			if issued := strings.Count((<-batch).text, `{"status":200,`); issued != 700 {
+				t.Errorf("batch %d has issued %d leases, want all 700", i, issued)
+			}
 		}
 
 		synctest.Wait()
@@ -297,6 +301,29 @@ func TestWaitsForLocksStayWithinTheMemoryOfEachNode(t *testing.T) {
 			t.Errorf("%d calls wait, want %d", waiting, fit)
 		}
 		want(t, "another tenant", w.atOnce(node, "POST", "quiet/mutex/job", w.quiet, `{"wait":"10s"}`), 200)
+
+		w.background.Wait()
+		synctest.Wait()
+		if left := httpapi.InFlight(node); left != 0 {
+			t.Errorf("the waiters have left, and %d bytes were not returned", left)
+		}
+	})
+}
+
+// Whoever has a stolen token must not use up the share of its team from outside.
+func TestATokenFromAForbiddenAddressIsNotChargedToItsTeam(t *testing.T) {
+	atBothNodes(t, 0, func(t *testing.T, w *teams, node *httpapi.Server) {
+		bound := func(network string) string {
+			rule := `{"allowed_policies":["admin"],"token_bound_cidrs":["` + network + `"]}`
+			want(t, "the role", w.root("POST", "loud/auth/token/roles/bound", rule), 204)
+			return w.root("POST", "loud/auth/token/create/bound", `{"policies":["admin"]}`).object("auth")["client_token"].(string)
+		}
+		inside, outside := bound("192.0.2.0/24"), bound("198.51.100.0/24")
+		w.sync()
+		httpapi.FillTargetCalls(node, "loud/")
+
+		want(t, "from its network, at the team's limit", w.atOnce(node, "GET", "loud/db/creds/r", inside, ""), 503)
+		want(t, "from elsewhere", w.atOnce(node, "GET", "loud/db/creds/r", outside, ""), 403)
 	})
 }
 

@@ -50,7 +50,7 @@ type responseBudget struct {
 }
 
 // newResponseBudget returns the budget of a node with this memory limit, which is 0 if it is unknown.
-func newResponseBudget(memoryLimit uint64) *responseBudget {
+func newResponseBudget(memoryLimit uint64, inFlight *fair.Pool) *responseBudget {
 	size := int64(maxNodeResponseBytes)
 	if memoryLimit > 0 {
 		size = min(size, int64(memoryLimit/responseShare))
@@ -60,7 +60,11 @@ func newResponseBudget(memoryLimit uint64) *responseBudget {
 	// two, so that a short list can pass a long one.
 	turns := max(2, min(maxBuilding*size/maxNodeResponseBytes, int64(runtime.GOMAXPROCS(0))))
 
-	return &responseBudget{bytes: fair.New(fair.Config{Size: size}), building: fair.New(fair.Config{Size: turns}), cpu: newCPUTurns()}
+	return &responseBudget{
+		bytes:    fair.New(fair.Config{Size: size, Pool: inFlight}),
+		building: fair.New(fair.Config{Size: turns}),
+		cpu:      newCPUTurns(),
+	}
 }
 
 // admit charges an item of a batch for its expected response, or refuses it. Renewals and revocations are free: their responses are about

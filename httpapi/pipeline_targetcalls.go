@@ -32,8 +32,8 @@ func multiplexes(state *fsm.State) func(id string) bool {
 }
 
 // targetCalls limits the calls that wait for targets. A target that hangs can block each call for half a minute or more, on the leader and
-// on the node that forwarded it. So these calls have their own limit and their own connections. Calls beyond the limit are refused at once,
-// and calls that need no target never wait for them.
+// on the node that forwarded it. So these calls have their own limit and their own connections. Single calls beyond the limit are refused at
+// once, and calls that need no target never wait for them.
 type targetCalls struct {
 	node interface {
 		IsLeader() bool
@@ -42,12 +42,12 @@ type targetCalls struct {
 	state   *fsm.State
 	engines *engines.Router
 
-	served, forwarded, older *fair.Limit // with the limits maxServed, maxForwarded and maxOlder
+	served, forwarded, older *fair.Limit // bytes for up to maxServed, maxForwarded and maxOlder calls
 }
 
-func newTargetCalls(cfg *Config) *targetCalls {
-	limit := func(size int64) *fair.Limit {
-		return fair.New(fair.Config{Size: size, PartMayGrow: fair.ProtectTargets})
+func newTargetCalls(cfg *Config, inFlight *fair.Pool) *targetCalls {
+	limit := func(calls int64) *fair.Limit {
+		return fair.New(fair.Config{Size: calls * waiterMemory, PartMayGrow: fair.ProtectTargets, Pool: inFlight})
 	}
 	return &targetCalls{
 		node: cfg.Node, state: cfg.State, engines: cfg.Core.Router,
@@ -55,7 +55,8 @@ func newTargetCalls(cfg *Config) *targetCalls {
 	}
 }
 
-// admit counts a call that may wait for a target, until the call ends, or refuses it. An item of a batch is counted when its turn comes.
+// admit counts a call that may wait for a target, until the call ends, or refuses it. An item of a batch is counted when its turn comes,
+// and waits for a place if it has been put off for lack of one.
 func (t *targetCalls) admit(c *call) error {
 	key := t.waitsFor(c)
 	if key == "" {
@@ -72,7 +73,12 @@ func (t *targetCalls) admit(c *call) error {
 		return nil
 	}
 
-	share := t.limiterFor(c).TryAcquire(c.owner().In(key), 1)
+	var share *fair.Share
+	if limit, owner := t.limiterFor(c), c.owner().In(key); c.item != nil && c.item.isPutOff {
+		share, _ = limit.Acquire(c.ctx, owner, waiterMemory)
+	} else {
+		share = limit.TryAcquire(owner, waiterMemory)
+	}
 	if share == nil {
 		return keylock.ErrTooManyCalls
 	}

@@ -17,7 +17,8 @@ const (
 	reservedWaiting = maxConns / 16
 )
 
-// waiterMemory is about how much memory a call keeps while it waits, with its connection and its goroutines, in bytes.
+// waiterMemory is about how much memory a call keeps while it waits for a lock or a target, with its connection and its goroutines, in
+// bytes.
 const waiterMemory = 32 << 10
 
 var (

@@ -83,8 +83,10 @@ type Config struct {
 
 	// MaxSnapshot is the maximum size of a snapshot to restore, in bytes. Zero means DefaultMaxSnapshot.
 	MaxSnapshot int64
-	// MemoryLimit is the memory of the node, in bytes, or 0 if that is unknown. Large requests and responses get a share of it.
+	// MemoryLimit is the memory of the node, in bytes, or 0 if that is unknown. Requests and responses get what is free of it.
 	MemoryLimit uint64
+	// MemoryUsed returns how many bytes of that are in use. It must be quick, and may be nil.
+	MemoryUsed func() uint64
 	// CheckMemory returns an error if some voter has no memory for so many more bytes during a restore. It may be nil.
 	CheckMemory func(bytes uint64) error
 	// InitializesItself means that a new cluster needs no "operator init", because the nodes have its root token.

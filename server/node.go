@@ -276,6 +276,7 @@ func (n *Node) newAPI() *httpapi.Server {
 		Now:         time.Now,
 		Version:     n.machine.Version,
 		MemoryLimit: n.machine.Memory().Limit,
+		MemoryUsed:  func() uint64 { return n.machine.Memory().Used },
 
 		// How the node observes and reports its condition.
 		Log:          n.log.With("component", "http"),

@@ -1,0 +1,144 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/httpapi"
+)
+
+const issueAtTarget = `{"operation":"issue","path":"db/creds/r"}`
+
+// leaderWith returns another server of the leader, with a memory limit of which so much is in use.
+func (w *teams) leaderWith(limit, used uint64) *httpapi.Server {
+	return newServer(w.node, func(cfg *httpapi.Config) {
+		cfg.MemoryLimit = limit
+		cfg.MemoryUsed = func() uint64 { return used }
+	})
+}
+
+func TestRequestsInFlightFitBesideTheState(t *testing.T) {
+	const limit = 64 << 20
+	for _, percent := range []uint64{25, 60, 84} {
+		t.Run(fmt.Sprint(percent), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, used := newTeams(t, 0), limit/100*percent
+				node := w.leaderWith(limit, used)
+				quietLease := w.issue("quiet/locks/a", w.quiet, "")
+				loudLogin := w.call("GET", "loud/db/creds/r", w.loud, "").str("lease_id")
+
+				// The loud team fills the limits for issuances, for renewals, for the queue and for calls to targets at once.
+				defer w.background.Wait()
+				defer w.Fake.Hang(fake.Create)()
+				defer w.Fake.Hang(fake.Renew)()
+				for range 40 {
+					w.start(node, "POST", "loud/sys/leases/batch", w.loud, batchOf(200, issueAtTarget))
+					w.start(node, "POST", "loud/sys/leases/batch", w.loud, renewals(200, loudLogin))
+				}
+
+				if held := uint64(httpapi.InFlight(node)); used+held > limit {
+					t.Errorf("%d MiB are stored and %d in flight, want at most %d together", used>>20, held>>20, limit>>20)
+				}
+				w.wantRenewed(t, node, "quiet", w.quiet, quietLease)
+				want(t, "a new lease of the quiet team", w.atOnce(node, "POST", "quiet/locks/b", w.quiet, ""), 200)
+			})
+		})
+	}
+}
+
+func TestABatchWaitsForRoomUntilItsDeadline(t *testing.T) {
+	atBothNodes(t, 16<<20, func(t *testing.T, w *teams, node *httpapi.Server) {
+		// The first batch takes all the room, and keeps it.
+		defer w.Fake.Hang(fake.Create)()
+		w.start(node, "POST", "loud/sys/leases/batch", w.loud, batchOf(2500, issueAtTarget))
+
+		begin := time.Now()
+		got := <-w.start(node, "POST", "loud/sys/leases/batch", w.loud, batchOf(2500, issueAtTarget))
+		want(t, "the second batch", got, 429, "too many batches at once: nothing was done, try again")
+		if waited := time.Since(begin); waited != 30*time.Second {
+			t.Errorf("it has waited for %v, want 30 s", waited)
+		}
+	})
+}
+
+func TestABatchIsRefusedAtOnceIfTheQueueIsFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTeams(t, 16<<20)
+		heal := w.Fake.Hang(fake.Create)
+
+		var waiting []<-chan reply
+		for len(waiting) < 100 {
+			done := w.start(w.server, "POST", "loud/sys/leases/batch", w.loud, batchOf(700, issueAtTarget))
+			if len(done) > 0 {
+				want(t, "the batch beyond the queue", <-done, 429)
+				break
+			}
+			waiting = append(waiting, done)
+		}
+		if len(waiting) == 100 {
+			t.Error("no batch was refused")
+		}
+
+		heal()
+		for i, batch := range waiting {
+			if issued := strings.Count((<-batch).text, `{"status":200,`); issued != 700 {
+				t.Errorf("batch %d has issued %d leases, want all 700", i, issued)
+			}
+		}
+		synctest.Wait()
+		if left := httpapi.InFlight(w.server); left != 0 {
+			t.Errorf("%d bytes were not returned", left)
+		}
+	})
+}
+
+// A neighbour leaves the quiet team fewer calls to its target than a batch has workers.
+func TestTheItemsOfABatchWaitForPlacesAtTheirTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTeams(t, 64<<20)
+		defer httpapi.HoldTargetCalls(w.server, "loud/")()
+
+		heal := w.Fake.Hang(fake.Create)
+		batch := w.start(w.server, "POST", "quiet/sys/leases/batch", w.quiet, batchOf(300, issueAtTarget))
+		if running := w.Fake.Running(""); running == 0 || running >= 64 {
+			t.Errorf("%d items have reached the target, want some, but fewer than the workers", running)
+		}
+
+		heal()
+		if got := itemStatuses(t, <-batch); got != "map[200:300]" {
+			t.Errorf("got the statuses %s, want all to succeed", got)
+		}
+	})
+}
+
+func TestItemsThatWaitForAPlaceHoldUpNoneForAnotherTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTeams(t, 64<<20)
+		login := w.call("GET", "quiet/db/creds/r", w.quiet, "").str("lease_id")
+		defer httpapi.HoldTargetCalls(w.server, "loud/")()
+
+		defer w.background.Wait()
+		defer w.Fake.Hang(fake.Create)()
+		items := strings.Repeat(issueAtTarget+",", 200) + `{"operation":"renew","lease_id":"` + login + `"}`
+		w.start(w.server, "POST", "quiet/sys/leases/batch", w.quiet, batchOf(1, items))
+
+		if renewals := len(w.Fake.Calls(fake.Renew)); renewals != 1 {
+			t.Errorf("%d renewals have reached the target, want the last item", renewals)
+		}
+	})
+}
+
+func TestAnItemLargerThanARequestIsRefusedUndecoded(t *testing.T) {
+	atBothNodes(t, 0, func(t *testing.T, w *teams, node *httpapi.Server) {
+		large := `{"operation":"issue","path":"locks/a","data":{"rows":[` + strings.Repeat("{},", 400_000) + `{}]}}`
+		got := ask(t, node.Handler(), "POST", "loud/sys/leases/batch", w.loud, batchOf(1, large, `{"operation":"issue","path":"locks/a"}`))
+
+		if itemStatuses(t, got) != "map[200:1 413:1]" || !strings.Contains(got.text, "the item is larger than") {
+			t.Errorf("got %.300s, want only the large item to be refused, for its size", got.text)
+		}
+	})
+}
