@@ -9,17 +9,21 @@ import (
 	"time"
 )
 
-// scenarios are what the loud team does. Each entry under "Shared fairly" in docs/internals/sharing.md belongs in one of them.
-var scenarios = []struct {
+// scenario is a load of the loud team, with its name in the table.
+type scenario struct {
 	name string
 	run  func(*loudTeam)
-}{
+}
+
+// scenarios are what the loud team does. Each entry under "Shared fairly" in docs/internals/sharing.md belongs in one of them.
+var scenarios = []scenario{
 	{"nothing", doNothing},
 
 	{"slow-database", sendBatchesToASlowDatabase},
 	{"forwarded-batches", fillTheConnectionsToTheLeader},
 	{"hanging-kubernetes", logInAtAHangingKubernetes},
 	{"hanging-renewals", renewAtHangingTargets},
+	{"hanging-batches", renewInBatchesAtAHangingTarget},
 	{"lock-waiters", waitForALock},
 	{"event-streams", openEventStreams},
 	{"one-key", writeOneKey},
@@ -52,10 +56,38 @@ const tableHead = `| the loud team | its load | lost leases | failed calls | p99
 //
 //	go test -tags=manual -run=NONE -bench=ALoudTeam/slow-database -benchtime=1x -v ./test/neighbours
 func BenchmarkALoudTeam(b *testing.B) {
+	printTable(b, scenarios, 512)
+}
+
+// heaviest are the loads that take most memory, each in another way.
+var heaviest = []scenario{
+	{"slow-database", sendBatchesToASlowDatabase},
+	{"hanging-batches", renewInBatchesAtAHangingTarget},
+	{"hanging-renewals", renewAtHangingTargets},
+	{"lock-waiters", waitForALock},
+	{"unfinished-bodies", leaveBodiesUnfinished},
+}
+
+// BenchmarkPairsOfLoads is BenchmarkALoudTeam with two of the heaviest loads at a time.
+func BenchmarkPairsOfLoads(b *testing.B) {
+	var pairs []scenario
+	for i, first := range heaviest {
+		for _, second := range heaviest[i+1:] {
+			pairs = append(pairs, scenario{first.name + "+" + second.name, func(l *loudTeam) { l.runTogether(first, second) }})
+		}
+	}
+
+	for _, mib := range []int{256, 512} {
+		b.Run(fmt.Sprint(mib), func(b *testing.B) { printTable(b, pairs, mib) })
+	}
+}
+
+// printTable measures scenarios on nodes with so many MiB, and prints a row for each.
+func printTable(b *testing.B, scenarios []scenario, mib int) {
 	var rows []string
 	for _, scenario := range scenarios {
 		b.Run(scenario.name, func(b *testing.B) {
-			cells := measure(b, scenario.run)
+			cells := measure(b, scenario.run, mib)
 			rows = append(rows, fmt.Sprintf("| `%s` | %s |", scenario.name, strings.Join(cells, " | ")))
 		})
 	}
@@ -67,8 +99,10 @@ func BenchmarkALoudTeam(b *testing.B) {
 }
 
 // measure runs one scenario, and returns the cells of its row after the name.
-func measure(b *testing.B, scenario func(*loudTeam)) []string {
-	cluster := startCluster(b)
+func measure(b *testing.B, scenario func(*loudTeam), mib int) []string {
+	confineNodes(b, mib)
+	cluster := startCluster(b, mib)
+	cluster.fillAQuarter(mib)
 	peakMemory := cluster.watchMemory()
 	quiet := startQuietTeam(cluster)
 	loud := newLoudTeam(cluster, quiet)
@@ -82,7 +116,7 @@ func measure(b *testing.B, scenario func(*loudTeam)) []string {
 	quiet.log()
 	loud.outcomes.log(b, "the loud team")
 
-	resident, anonymous := peakMemory()
+	peak := peakMemory()
 	kind, slowest := quiet.timings.slowest()
 	return []string{
 		strings.Join(loud.reached, "; "),
@@ -91,7 +125,7 @@ func measure(b *testing.B, scenario func(*loudTeam)) []string {
 		milliseconds(quiet.timings.percentile(singleRenewal, 99)),
 		milliseconds(quiet.timings.percentile(batchedRenewal, 99)),
 		fmt.Sprintf("%s (%s)", milliseconds(slowest), kind),
-		fmt.Sprintf("%d MiB (%d)", resident, anonymous),
+		peak,
 	}
 }
 

@@ -3,8 +3,10 @@
 package neighbours
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,11 +33,11 @@ type cluster struct {
 	operator         *admin // has the root token
 }
 
-// startCluster starts three nodes with 512 MiB each, which end with the scenario.
-func startCluster(b *testing.B) *cluster {
+// startCluster starts three nodes with so many MiB each, which end with the scenario.
+func startCluster(b *testing.B, mib int) *cluster {
 	nodes, err := harness.StartPrepared(3, ports, func(string) ([]string, error) {
 		return append(harness.Steady(),
-			"LEASEHOLD_MEMORY_LIMIT=512MiB",
+			fmt.Sprintf("LEASEHOLD_MEMORY_LIMIT=%dMiB", mib),
 			"LEASEHOLD_LISTENER__X_FORWARDED_FOR_AUTHORIZED_ADDRS=127.0.0.1",
 			"LEASEHOLD_LISTENER__X_FORWARDED_FOR_CLIENT_ADDR=true",
 			"LEASEHOLD_LISTENER__X_FORWARDED_FOR_CLIENT_CERT_HEADER="+certificateHeader,
@@ -78,6 +80,18 @@ func (c *cluster) addTeam(name string) *admin {
 
 	c.limitTeam(name, 2000, 32<<20)
 	return c.newAdmin(name, token.Auth.ClientToken)
+}
+
+// fillAQuarter stores values in the root namespace until the leader uses about a quarter of its memory, which is what the manual advises.
+func (c *cluster) fillAQuarter(mib int) {
+	// An empty node has about so much in use once it has served the quiet team.
+	const emptyMiB, valuesPerMiB = 32, 5
+
+	c.operator.mount("stored", "kv")
+	value := fields{"value": strings.Repeat("x", 200_000)}
+	for i := range (mib/4 - emptyMiB) * valuesPerMiB {
+		c.operator.write(fmt.Sprint("stored/", i), value)
+	}
 }
 
 // limitTeam sets a team's quota of leases, and its limit of stored bytes if the build has such limits.

@@ -53,6 +53,7 @@ type loudTeam struct {
 	waiting  gauge    // the calls that have no response yet
 	outcomes *tally   // of calls, and of the items of batches
 	reached  []string // describes the load, for the table
+	isPair   bool     // two loads run together; see runTogether
 }
 
 func newLoudTeam(c *cluster, quiet *quietTeam) *loudTeam {
@@ -215,8 +216,23 @@ func (l *loudTeam) refusedForSpace() evidence {
 
 // sustain lets the load run for loadTime, and longer if the evidence is not there yet.
 func (l *loudTeam) sustain(all ...evidence) {
+	if l.isPair {
+		return
+	}
+
 	time.Sleep(loadTime)
 	l.await(all...)
+}
+
+// runTogether starts the loads of two scenarios, and lets them run for loadTime. They share the node's memory, so neither has to get as far
+// as it would alone.
+func (l *loudTeam) runTogether(first, second scenario) {
+	l.isPair = true
+	first.run(l)
+	second.run(l)
+
+	time.Sleep(loadTime)
+	l.await(evidence{"calls wait", l.waiting.peak, 24})
 }
 
 // await waits for the evidence, and notes it for the table. The scenario fails without it.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -16,26 +15,12 @@ import (
 	"github.com/leasehold/leasehold/internal/sleep"
 )
 
-// killAbove is the memory at which a node is killed, in MiB. A build that does not keep its limit could otherwise fill the machine.
-const killAbove = 2048
-
-// watchMemory follows the nodes' memory. stop returns the most that any node has had, in MiB: all resident memory, and that without mapped
-// files, which the system can reclaim.
-func (c *cluster) watchMemory() (stop func() (resident, anonymous int)) {
-	resident := make([]int, len(c.Nodes))
-	anonymous := make([]int, len(c.Nodes))
-
-	// The kernel keeps no peak of the anonymous memory, and none at all of a node that has ended.
-	sample := func(node int) {
-		now := c.memoryOf(node, "RssAnon")
-		anonymous[node] = max(anonymous[node], now)
-		resident[node] = max(resident[node], c.memoryOf(node, "VmHWM"))
-
-		if now > killAbove {
-			c.b.Logf("node %d is killed at %d MiB", node+1, now)
-			c.Script("kill", strconv.Itoa(node+1))
-		}
-	}
+// watchMemory follows the nodes' memory. stop describes the most that any node has had without mapped files, which the system can reclaim,
+// and how many nodes have ended.
+func (c *cluster) watchMemory() (stop func() string) {
+	// The kernel keeps no peak of this memory.
+	peaks := make([]int, len(c.Nodes))
+	sample := func(node int) { peaks[node] = max(peaks[node], c.memoryOf(node, "RssAnon")) }
 
 	ctx, cancel := context.WithCancel(c.b.Context())
 	var watching sync.WaitGroup
@@ -48,16 +33,23 @@ func (c *cluster) watchMemory() (stop func() (resident, anonymous int)) {
 		})
 	}
 
-	return func() (int, int) {
+	return func() string {
 		cancel()
 		watching.Wait()
 
+		killed := 0
 		for node, address := range c.Nodes {
 			sample(node)
-			ended := c.memoryOf(node, "VmHWM") == 0
-			c.b.Logf("peak memory of node %d: %d MiB; leader: %t; ended: %t", node+1, resident[node], address == c.leader, ended)
+			c.b.Logf("peak memory of node %d: %d MiB; leader: %t", node+1, peaks[node], address == c.leader)
+			if c.memoryOf(node, "VmHWM") == 0 {
+				killed++
+			}
 		}
-		return slices.Max(resident), slices.Max(anonymous)
+
+		if killed > 0 {
+			return fmt.Sprintf("**%d killed**", killed)
+		}
+		return fmt.Sprintf("%d MiB", slices.Max(peaks))
 	}
 }
 

@@ -80,6 +80,20 @@ func renewAtHangingTargets(l *loudTeam) {
 	l.sustain(evidence{"renewals wait", l.waiting.current, 3000}, l.calls("get 503", "503", 1))
 }
 
+// renewInBatchesAtAHangingTarget fills the memory for renewals that wait, and the queue of batches.
+func renewInBatchesAtAHangingTarget(l *loudTeam) {
+	l.admin.mountWebhook("accounts", startService(l.b, "renew"))
+
+	var items []fields
+	for _, id := range l.admin.issue("accounts/creds/app", 200, time.Hour) {
+		items = append(items, fields{"operation": client.BatchRenew, "lease_id": id})
+	}
+	batch := request{path: "sys/leases/batch", body: encode(fields{"items": slices.Repeat(items, 10)})}
+
+	l.crowd(150, l.Nodes, func(node string, _ int) { l.send(node, batch) })
+	l.sustain(evidence{"batches of 2,000 wait", l.waiting.current, 20}, l.calls("get 429", "429", 1))
+}
+
 // waitForALock fills a follower's limit for calls that wait for locks, or its memory if that is full first.
 func waitForALock(l *loudTeam) {
 	l.liftRateLimit()
