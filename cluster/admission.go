@@ -287,26 +287,3 @@ func (a *admission) noteCaller(header raft.RPCHeader) {
 	default:
 	}
 }
-
-// votingStable is raft's stable store, and prevents the node from voting for itself before it may vote. That could happen because
-// an early membership, which the node receives first when it catches up, may contain it as the only voter.
-type votingStable struct {
-	raft.StableStore
-	*admission
-}
-
-// keyLastVoteTerm is the key under which raft stores the term of its last vote. Raft writes it before the rest of the vote.
-const keyLastVoteTerm = "LastVoteTerm"
-
-// SetUint64 implements raft.StableStore. It refuses to store a vote while this node may not vote.
-func (s votingStable) SetUint64(key []byte, val uint64) error {
-	if string(key) == keyLastVoteTerm {
-		if !s.isJudged() {
-			return errNoOwnVoteYet
-		}
-		if !s.votes() {
-			return errNoOwnVote
-		}
-	}
-	return s.StableStore.SetUint64(key, val)
-}

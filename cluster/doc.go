@@ -71,7 +71,7 @@
 //
 // Guards against lost, foreign or corrupted data:
 //
-//	admission.go                     whether this node's disk allows it to vote
+//	admission.go, vote.go            whether this node's disk allows it to vote; how a vote is stored
 //	diskcheck.go, diskreports.go     detect a disk that was set back
 //	history.go, leadershiplog.go     detect that the cluster has lost committed entries
 //	origin.go, split.go              keep out the data of other clusters; notice two clusters after a recovery

@@ -178,6 +178,9 @@ func (e *elections) couldElect(ctx context.Context, status *memberStatus) bool {
 
 // choose returns the voter whose turn it is, if enough agree. Two candidates would take each other's votes, so all nodes, also those of
 // other releases, must find the same order: first the longest log, which is the most likely to get the votes, then the lowest ID.
+//
+// The order only proposes a candidate. Each voter still compares the logs by raft's rule, the term of the last entry first, and refuses a
+// log that is longer but older.
 func (r reason) choose(opinions []opinion, voters int) (candidate raft.Server, ok bool) {
 	agreed := 0
 	for _, o := range opinions {

@@ -130,7 +130,7 @@ func TestRaftFuturesEndWithTheirShutdownChannel(t *testing.T) {
 	}
 }
 
-// serveTerm confirms a leader's reads by CurrentTerm, which must never be below the term of a vote (S6).
+// serveTerm confirms a leader's reads by CurrentTerm, which must never be below the term of a vote (S6). votingStable relies on that too.
 func TestRaftRaisesItsTermBeforeItVotes(t *testing.T) {
 	for name, tt := range map[string]struct {
 		voters []string

@@ -72,7 +72,7 @@ func (n *Node) openRaft() (fresh bool, err error) {
 	return fresh, nil
 }
 
-// startRaft starts raft on stores that are wrapped in the guards of history.go and admission.go.
+// startRaft starts raft on stores that are wrapped in the guards of history.go and vote.go.
 func (n *Node) startRaft(rc *raft.Config) error {
 	if err := n.checkLostFiles(); err != nil {
 		return err
