@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
 )
@@ -116,8 +117,40 @@ func TestOneProfileAtATime(t *testing.T) {
 		t.Error("there is no Retry-After")
 	}
 	want(t, "a trace", r.root("GET", "sys/pprof/trace", ""), 429)
+	want(t, "the waits of a second", r.root("GET", "sys/pprof/block?seconds=1", ""), 429)
 	want(t, "the heap", r.root("GET", "sys/pprof/heap", ""), 200)
 	done()
 	want(t, "the next", r.root("GET", "sys/pprof/trace?seconds=1", ""), 200)
 	want(t, "and the one after it", r.root("GET", "sys/pprof/trace?seconds=1", ""), 200)
+}
+
+// waitOutsideAProfile and waitInsideAProfile wait on a channel. A block profile shows their names if it has sampled that.
+func waitOutsideAProfile() { <-time.After(5 * time.Millisecond) }
+func waitInsideAProfile()  { <-time.After(5 * time.Millisecond) }
+
+func TestWaitsAreSampledOnlyWhileTheirProfileIsTaken(t *testing.T) {
+	r := profiled(t)
+	sampled := func(function string) bool {
+		return strings.Contains(r.root("GET", "sys/pprof/block?debug=1", "").text, function)
+	}
+
+	// The profile is repeated in case the machine has stalled for all of its second.
+	waitOutsideAProfile()
+	for tries := 0; !sampled("waitInsideAProfile"); tries++ {
+		if tries == 5 {
+			t.Fatal("the waits during a profile were not sampled")
+		}
+
+		taken := make(chan reply, 1)
+		go func() { taken <- r.root("GET", "sys/pprof/block?seconds=1", "") }()
+		for len(taken) == 0 {
+			waitInsideAProfile()
+		}
+		want(t, "the profile", <-taken, 200)
+	}
+	waitOutsideAProfile()
+
+	if sampled("waitOutsideAProfile") {
+		t.Error("a wait before or after the profile was sampled")
+	}
 }

@@ -37,11 +37,8 @@ import (
 	"github.com/leasehold/leasehold/lessor/core"
 )
 
-// Sampling rates of the mutex and block profiles. They are low, to limit the cost.
-const (
-	mutexFraction = 100              // one in this many contentions is sampled
-	blockRate     = time.Millisecond // one sample is taken for this much time spent waiting
-)
+// mutexFraction says that the mutex profile samples one in this many contentions. The rate is low, to limit the cost.
+const mutexFraction = 100
 
 // Machine is what a node gets from the process that runs it.
 type Machine struct {
@@ -312,11 +309,10 @@ func (n *Node) Core() *core.Core { return n.core }
 // Handler returns the handler of the node's API.
 func (n *Node) Handler() http.Handler { return n.api.Handler() }
 
-// enableProfiling turns on the sampling of locks and waits if profiles are served.
+// enableProfiling turns on the sampling of contended locks if profiles are served.
 func (n *Node) enableProfiling() {
 	if n.config.EnablePprof {
 		runtime.SetMutexProfileFraction(mutexFraction)
-		runtime.SetBlockProfileRate(int(blockRate))
 	}
 }
 

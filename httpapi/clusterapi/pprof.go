@@ -3,10 +3,12 @@ package clusterapi
 import (
 	"net/http"
 	"net/http/pprof"
+	"runtime"
 	runtimepprof "runtime/pprof"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/httpapi/param"
@@ -21,6 +23,13 @@ const maxProfile = 50
 const (
 	profileCPU   = "profile"
 	profileTrace = "trace"
+)
+
+// profileBlock is the profile of waits. Sampling them reads the clock at every wait of every goroutine, so it is on only while such a profile
+// is taken. One sample is then taken for each blockRate of waiting.
+const (
+	profileBlock = "block"
+	blockRate    = time.Millisecond
 )
 
 var errPprofOff = &lease.Error{Code: lease.NotFound,
@@ -39,7 +48,7 @@ func profileNames() []string {
 // profileHandlers serve profiles of this node's process.
 type profileHandlers struct {
 	enabled bool       // see Config.Pprof
-	taking  sync.Mutex // held while a CPU profile or a trace is taken
+	taking  sync.Mutex // held while a profile is taken that slows the process
 }
 
 var profileFields = field.NewTable(param.InPath("name", "The name of the profile."),
@@ -59,7 +68,7 @@ func (h *profileHandlers) listProfiles(c route.Call) (route.Response, error) {
 	return route.Response{Data: data}, nil
 }
 
-// profile serves sys/pprof/:name. A CPU profile or a trace slows the process, so only one of them can be taken at a time.
+// profile serves sys/pprof/:name. A CPU profile, a trace and the sampling of waits slow the process, so only one of them can run at a time.
 func (h *profileHandlers) profile(c route.Call) (route.Response, error) {
 	if !h.enabled {
 		return route.Response{}, errPprofOff
@@ -93,7 +102,8 @@ func (h *profileHandlers) profile(c route.Call) (route.Response, error) {
 		}
 	}
 
-	if c.Captured() == profileCPU || c.Captured() == profileTrace {
+	samplesWaits := c.Captured() == profileBlock && seconds > 0
+	if c.Captured() == profileCPU || c.Captured() == profileTrace || samplesWaits {
 		if !h.taking.TryLock() {
 			return route.Response{}, lease.Errorf(lease.Limited, "another profile of this node is being taken: try again when it is done")
 		}
@@ -102,6 +112,11 @@ func (h *profileHandlers) profile(c route.Call) (route.Response, error) {
 	}
 
 	return route.Response{Stream: func(w http.ResponseWriter) error {
+		if samplesWaits {
+			runtime.SetBlockProfileRate(int(blockRate))
+			defer runtime.SetBlockProfileRate(0)
+		}
+
 		take(w, c.Request())
 		return nil
 	}}, nil
