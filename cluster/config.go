@@ -109,11 +109,8 @@ type Config struct {
 	// HoldFeatureLevel keeps every leader from raising the cluster's level while this node is a member, unless the cluster is new.
 	HoldFeatureLevel bool
 
-	// These are raft's time-outs of the same names.
+	// These are raft's time-outs of the same names. See also FixedTimeouts.
 	HeartbeatTimeout, ElectionTimeout, LeaderLeaseTimeout, CommitTimeout time.Duration
-	// FixedTimeouts turns silenceWatch off, so that only these time-outs decide when a silent leader is replaced. A heartbeat time-out
-	// other than the default implies it.
-	FixedTimeouts bool
 
 	SnapshotInterval  time.Duration // how often raft checks whether a snapshot is due
 	SnapshotThreshold uint64        // the number of new entries from which on raft finds one due
@@ -162,12 +159,19 @@ type Config struct {
 	Applied func(index uint64, results []fsm.Result)
 }
 
+// FixedTimeouts reports whether the heartbeat, election or leader lease time-out differs from its default. That turns silenceWatch off, so
+// that only these time-outs decide when a silent leader is replaced.
+func (c Config) FixedTimeouts() bool {
+	c = c.withDefaults()
+	const usual = DefaultHeartbeatTimeout
+	return c.HeartbeatTimeout != usual || c.ElectionTimeout != usual || c.LeaderLeaseTimeout != usual
+}
+
 // withDefaults returns c with defaults in those of its zero fields that have one.
 func (c Config) withDefaults() Config {
 	if c.HeartbeatTimeout == 0 {
 		c.HeartbeatTimeout = DefaultHeartbeatTimeout
 	}
-	c.FixedTimeouts = c.FixedTimeouts || c.HeartbeatTimeout != DefaultHeartbeatTimeout
 
 	durations := []struct {
 		field *time.Duration

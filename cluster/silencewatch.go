@@ -24,7 +24,7 @@ const pollLimit = 60 * time.Millisecond
 // type takes the samples and makes the calls.
 type silenceWatch struct {
 	*elections
-	off   bool        // an operator has set the time-outs, so only raft replaces a silent leader
+	off   bool        // an operator has changed the time-outs, so only raft replaces a silent leader
 	votes func() bool // reports whether this node may vote, and its disk is not busy with an append
 	now   func() time.Time
 
@@ -39,7 +39,7 @@ func newSilenceWatch(n *Node) *silenceWatch {
 	// If an append is still outstanding when the leader counts as silent, this node's disk hangs. Raft would handle an election only after
 	// that append, when it is no longer needed. So such a node neither stands nor agrees.
 	votes := func() bool { return n.admission.votes() && n.stores.Outstanding() == 0 }
-	return &silenceWatch{elections: n.elections, off: n.cfg.FixedTimeouts, votes: votes, now: n.cfg.Now,
+	return &silenceWatch{elections: n.elections, off: n.cfg.FixedTimeouts(), votes: votes, now: n.cfg.Now,
 		detector: silence.New(n.cfg.HeartbeatTimeout)}
 }
 

@@ -53,7 +53,7 @@ freeze() {
   head "from SIGSTOP of the leader to the next write, $1 times"
   for ((round = 1; round <= $1; round++)); do
     on+=("$(freeze_once)")
-    off+=("$(LEASEHOLD_STORAGE__HEARTBEAT_TIMEOUT=500ms freeze_once)") # its default: any value switches the detector off
+    off+=("$(LEASEHOLD_STORAGE__ELECTION_TIMEOUT=501ms freeze_once)") # any value but the default switches the detector off
     echo "round $round: on ${on[-1]} s, off ${off[-1]} s"
   done
   summarize "early detector on" "${on[@]}"

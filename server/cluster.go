@@ -37,7 +37,6 @@ func clusterConfig(c config.Config) (cluster.Config, error) {
 
 		HeartbeatTimeout:   c.Storage.HeartbeatTimeout,
 		ElectionTimeout:    c.Storage.ElectionTimeout,
-		FixedTimeouts:      c.Storage.FixedTimeouts,
 		LeaderLeaseTimeout: c.Storage.LeaderLeaseTimeout,
 		CommitTimeout:      c.Storage.CommitTimeout,
 		MaxClockSkew:       c.MaxClockSkew,

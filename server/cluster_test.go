@@ -6,16 +6,31 @@ import (
 	"github.com/leasehold/leasehold/internal/config"
 )
 
-// TestATimeoutThatIsSetIsFixed: what counts is that an operator has chosen the value, also if it is the default.
-func TestATimeoutThatIsSetIsFixed(t *testing.T) {
-	for key, want := range map[string]bool{"heartbeat": true, "election": true, "leader_lease": true, "commit": false} {
+// TestOnlyATimeoutThatDiffersIsFixed: a file that spells out the defaults must not make a failover slower.
+func TestOnlyATimeoutThatDiffersIsFixed(t *testing.T) {
+	for _, tt := range []struct {
+		key, value string
+		want       bool
+	}{
+		{"heartbeat", "500ms", false},
+		{"election", "500ms", false},
+		{"leader_lease", "500ms", false},
+		{"election", "501ms", true},
+		{"leader_lease", "400ms", true},
+		{"commit", "500ms", false},
+	} {
 		l, err := config.Load(config.Default(), "", nil,
-			map[string]string{"bootstrap_expect": "1", "seal.key_file": "/k", "storage." + key + "_timeout": "500ms"})
+			map[string]string{"bootstrap_expect": "1", "seal.key_file": "/k", "storage." + tt.key + "_timeout": tt.value})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if conf, err := clusterConfig(l.Config); err != nil || conf.FixedTimeouts != want {
-			t.Errorf("%s_timeout is set: got fixed time-outs %v (%v), want %v", key, conf.FixedTimeouts, err, want)
+		conf, err := clusterConfig(l.Config)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got := conf.FixedTimeouts(); got != tt.want {
+			t.Errorf("%s_timeout = %s: got fixed time-outs %v, want %v", tt.key, tt.value, got, tt.want)
 		}
 	}
 }

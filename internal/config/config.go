@@ -15,7 +15,7 @@ import (
 )
 
 // Config has every setting of the server. The table Settings gives their names and meanings. That table lacks the fields for -dev, and
-// those that Load derives: FixedTimeouts and SnapshotBudget.
+// SnapshotBudget, which Load derives.
 type Config struct {
 	NodeID      string
 	ClusterName string
@@ -61,7 +61,6 @@ type Config struct {
 
 		HeartbeatTimeout, ElectionTimeout time.Duration
 		LeaderLeaseTimeout, CommitTimeout time.Duration
-		FixedTimeouts                     bool // an operator has set the heartbeat, election or leader lease timeout
 
 		// These are for Raft's own snapshots, which compact the log.
 		SnapshotInterval                time.Duration

@@ -69,12 +69,7 @@ func Load(base Config, file string, environ []string, flags map[string]string) (
 		l.Config.DevRootTokenID, l.origins[DevRootTokenID] = token, origin{name: "-" + FlagName(DevRootTokenID)}
 	}
 
-	// Two things depend on whether a setting was given at all, even with its default value.
-	for _, key := range []string{"storage.heartbeat_timeout", "storage.election_timeout", "storage.leader_lease_timeout"} {
-		if _, given := l.origins[key]; given {
-			l.Config.Storage.FixedTimeouts = true
-		}
-	}
+	// A number of snapshots that an operator has given is kept whatever their size, even if it is the default.
 	if _, given := l.origins["storage.snapshot_keep"]; given {
 		l.Config.Storage.SnapshotBudget = 0
 	}

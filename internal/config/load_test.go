@@ -127,7 +127,7 @@ func every() Config {
 	c.Storage.Path, c.Storage.HeartbeatTimeout, c.Storage.ElectionTimeout = "/data", 600*time.Millisecond, 700*time.Millisecond
 	c.Storage.LeaderLeaseTimeout, c.Storage.CommitTimeout = 550*time.Millisecond, 30*time.Millisecond
 	c.Storage.SnapshotInterval, c.Storage.SnapshotThreshold, c.Storage.TrailingLogs = time.Minute, 10, 20
-	c.Storage.SnapshotMaxSize, c.Storage.FixedTimeouts, c.Storage.SnapshotBudget = 30, true, 0
+	c.Storage.SnapshotMaxSize, c.Storage.SnapshotBudget = 30, 0
 	c.Storage.SnapshotDir, c.Storage.SnapshotEvery, c.Storage.SnapshotKeep = "/backup", 2*time.Hour, 40
 	c.Storage.MinFreeSpace = "5GiB"
 
@@ -356,7 +356,7 @@ func TestNullIsTheSameAsNoSetting(t *testing.T) {
 	if c.Storage.SnapshotBudget != want {
 		t.Errorf("the snapshot budget = %d, want %d", c.Storage.SnapshotBudget, want)
 	}
-	if c.Storage.FixedTimeouts {
-		t.Error("a heartbeat_timeout of null fixes the timeouts")
+	if want := Default().Storage.HeartbeatTimeout; c.Storage.HeartbeatTimeout != want {
+		t.Errorf("the heartbeat timeout = %v, want %v", c.Storage.HeartbeatTimeout, want)
 	}
 }

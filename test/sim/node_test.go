@@ -150,7 +150,7 @@ type options struct {
 	// rareSnapshots makes nodes take snapshots only when a fault asks for one. On a server, minutes pass between two.
 	rareSnapshots bool
 	slowTimers    bool     // raft's timeouts are longer, so that idle time costs less
-	fixedTimeouts []string // nodes on which an operator has set the time-outs
+	fixedTimeouts []string // nodes on which an operator has changed the time-outs
 }
 
 // bug is a planted bug, in the product or in what it relies on.
@@ -238,7 +238,10 @@ func (s *sim) settings(h *host) config.Config {
 	c.NodeID, c.ClusterName, c.UI, c.IntentDeadline, c.RequireJoinToken = h.id, "sim", false, intentDeadline, "false"
 	c.Listener.Address, c.Listener.ClusterAddress, c.APIAddr = h.id+":8200", addrOf(h.id), apiOf(h.id)
 	c.ClusterAddr = addrOf(h.id)
-	c.Storage.Path, c.Storage.FixedTimeouts = "", slices.Contains(s.opts.fixedTimeouts, h.id)
+	c.Storage.Path = ""
+	if slices.Contains(s.opts.fixedTimeouts, h.id) {
+		c.Storage.ElectionTimeout += time.Millisecond
+	}
 	c.Storage.TrailingLogs = 100
 	if !s.opts.rareSnapshots {
 		c.Storage.SnapshotThreshold, c.Storage.TrailingLogs = 64, 48

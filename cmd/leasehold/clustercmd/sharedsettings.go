@@ -158,8 +158,8 @@ func settingsOf(sources, all []nodeFolder) (copied sharedSettings, warnings []st
 func valueToCopy(sources []nodeFolder, setting config.Setting, defaultValue any) (value any, found bool) {
 	source, found := firstWithOtherValue(sources, setting, defaultValue)
 
-	// A default that is written out is copied too, because that can matter: an explicit election timeout sets
-	// config.Config.Storage.FixedTimeouts, whatever its value.
+	// A default that is written out is copied too, because that can matter: an explicit snapshot_keep clears
+	// config.Config.Storage.SnapshotBudget, whatever its value.
 	if !found {
 		source, found = firstThatSets(sources, setting)
 	}
