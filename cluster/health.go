@@ -16,7 +16,7 @@ import (
 // Health is what a node knows about its own condition.
 type Health struct {
 	// Healthy means that the node stores and applies log entries, has the seal key, and that its state is not too old. A follower
-	// also needs an audit device that works, if the leader has one.
+	// also needs a way to forward requests, and an audit device that works if the leader has one.
 	Healthy bool `json:"healthy"`
 	// Votes means that it is a voter, and has caught up since its disk was last empty or rolled back.
 	Votes    bool             `json:"votes"`
@@ -37,7 +37,7 @@ type Health struct {
 func (n *Node) Health() Health {
 	self, member := n.server(n.self)
 	h := Health{Votes: member && self.Suffrage == raft.Voter && n.admission.votes(), Problems: n.cfg.Problems.List()}
-	h.Healthy = n.healthy() && n.checkAge() == nil && !n.leavesRequestsToLeader()
+	h.Healthy = n.healthy() && n.checkAge() == nil && !n.leavesRequestsToLeader() && !slices.ContainsFunc(h.Problems, failsWrites)
 	h.DiskFree, h.DiskSize = n.stores.Space()
 
 	// Level 0 does not mean that an upgrade is under way: the cluster is new, or this node has not applied its log yet.
@@ -66,6 +66,10 @@ func (n *Node) healthy() bool {
 	sealed := n.sealed()
 	return !sealed && !n.stores.Full() && n.checkStoring() == nil && n.checkApplying() == nil
 }
+
+// failsWrites reports whether a problem makes a node useless for clients, although it stores and applies the log. Autopilot ignores such
+// problems, since the node still counts for the majority.
+func failsWrites(p health.Problem) bool { return p.Kind == health.LeaderUnreachable }
 
 // leavesRequestsToLeader reports whether clients should avoid this node, because it can record no request and the leader can. It is
 // never true of the leader, so devices that fail everywhere do not leave a balancer without nodes.

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // hookedLog is a log whose appends first pass a hook.
@@ -178,4 +179,65 @@ func TestHealthDoesNotWaitForTheState(t *testing.T) {
 			t.Error("Health waits for the state")
 		}
 	})
+}
+
+// TestAutopilotIgnoresAFollowerThatCannotForward: the node fails its clients, but still counts for the majority.
+func TestAutopilotIgnoresAFollowerThatCannotForward(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		c, problems := startWithProblems(t, 3)
+		leader, followers := settle(t, c)
+		follower := followers[0]
+
+		problems[follower.ID()].Report(health.LeaderUnreachable, "", errors.New("dropped"))
+		time.Sleep(10 * time.Second)
+
+		if follower.Health().Healthy {
+			t.Error("the follower says that it is healthy")
+		}
+		if state, err := leader.AutopilotState(); err != nil || !state.Healthy {
+			t.Errorf("autopilot's state = %+v (%v), want a healthy cluster", state, err)
+		}
+	})
+}
+
+// TestAReadNamesALeaderThatItCannotConnectTo: the API tells that apart from an election.
+func TestAReadNamesALeaderThatItCannotConnectTo(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		c, _ := startWithProblems(t, 3)
+		leader, followers := settle(t, c)
+		follower := followers[0]
+
+		c.Network.DropDials(follower.ID(), leader.ID())
+		c.Network.Reset(follower.ID(), leader.ID())
+		time.Sleep(5 * time.Second)
+
+		if _, err := follower.ReadIndex(t.Context()); !errors.Is(err, lease.ErrUnreachable) {
+			t.Errorf("the read failed with %v, want %v", err, lease.ErrUnreachable)
+		}
+	})
+}
+
+// startWithProblems starts a cluster whose nodes keep lists of problems, and returns those by ID.
+func startWithProblems(t *testing.T, size int) (*clustertest.Cluster, map[string]*health.Problems) {
+	problems := make(map[string]*health.Problems)
+	return clustertest.Start(t, size, clustertest.Options{Configure: func(cfg *cluster.Config) {
+		cfg.Problems = new(health.Problems)
+		problems[cfg.NodeID] = cfg.Problems
+	}}), problems
+}
+
+// settle waits until all nodes are healthy, and returns the leader and the others.
+func settle(t *testing.T, c *clustertest.Cluster) (leader *cluster.Node, followers []*cluster.Node) {
+	t.Helper()
+	leader = c.WaitLeader()
+	waitOrigins(c)
+	for _, n := range c.Nodes() {
+		c.Wait("the health of "+n.ID(), func() bool { return n.Health().Healthy })
+		if n != leader {
+			followers = append(followers, n)
+		}
+	}
+	return leader, followers
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/multiplex"
-	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -87,6 +86,7 @@ type forwarder struct {
 
 	gate      handOverGate  // makes planned hand-overs and calls wait for each other
 	elections electionWatch // decides how long a call waits for a leader
+	link      leaderLink    // notices that the leader is heard, but cannot be connected to
 	leaders   leaderWatch   // cancels requests that were sent to a former leader
 	streams   *streams
 
@@ -111,6 +111,7 @@ func newForwarder(
 		leaderTimeout: leaderTimeout,
 		gate:          handOverGate{node: node, log: log},
 		elections:     electionWatch{node: node, now: now, hold: leaderTimeout, unreached: make(chan struct{}, 1)},
+		link:          leaderLink{node: node, begun: make(chan struct{}, 1)},
 		streams:       newStreams(),
 		sharing:       fair.New(fair.Config{Size: maxSharing}),
 		alone:         fair.New(fair.Config{Size: maxPeers}),
@@ -202,7 +203,7 @@ func (f *forwarder) reachLeader(c *call) error {
 
 		if !wait.pause(c.ctx, changed) {
 			c.shed()
-			return route.ErrNoLeader
+			return f.link.refusal(f.link.current() != nil)
 		}
 		c.forward.held = true
 	}

@@ -50,12 +50,24 @@ func (f *forwarder) dialPeer(ctx context.Context, _, addr string) (net.Conn, err
 		return nil, slotCtx.Err()
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	return f.connect(ctx, string(id))
+}
+
+// connect opens a connection to the leader, and tells leaderLink the result.
+func (f *forwarder) connect(ctx context.Context, leader string) (net.Conn, error) {
+	limited, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := f.node.DialPeer(ctx, string(id))
+
+	conn, err := f.node.DialPeer(limited, leader)
 	if err != nil {
+		// An attempt whose caller has given up says nothing about the link.
+		if ctx.Err() == nil {
+			f.link.noteFailure(leader, err)
+		}
 		return nil, err
 	}
+
+	f.link.noteReached()
 	return &countingConn{Conn: conn}, nil
 }
 

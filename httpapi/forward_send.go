@@ -57,6 +57,7 @@ func (f *forwarder) sendTo(c *call, leader string) error {
 		return c.sendingFailed(err)
 	}
 	defer resp.Body.Close()
+	f.link.noteReached()
 
 	// Two kinds of response are meant for this node, and not for the client.
 	if stop := interruptionIn(resp); stop != nil {

@@ -113,6 +113,7 @@ type pipeline struct {
 // newPipeline builds the steps and puts them in order. It cannot serve requests until installRoutes has given it the route table.
 func newPipeline(cfg *Config, m *metrics) *pipeline {
 	forward := newForwarder(cfg.Node, multiplexes(cfg.State), cfg.Now, cfg.Log, cfg.ForwardHold)
+	forward.link.awake = cfg.Awake
 	forward.readAhead = readAheadFor(cfg.MemoryLimit)
 	forward.finish = &finisher{
 		node: cfg.Node, state: cfg.State, core: cfg.Core, closing: forward.streams.closing,

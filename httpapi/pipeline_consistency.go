@@ -190,11 +190,8 @@ func (cs *consistency) readIndex(ctx context.Context) (lease.Time, error) {
 		}
 
 		elections.noteUnreached()
-		if elections.now().After(deadline) {
-			return 0, route.ErrNoLeader
-		}
-		if !wait.pause(ctx, changed) {
-			return 0, route.ErrNoLeader
+		if elections.now().After(deadline) || !wait.pause(ctx, changed) {
+			return 0, cs.forward.link.refusal(errors.Is(err, lease.ErrUnreachable))
 		}
 	}
 }

@@ -63,6 +63,7 @@ type node struct {
 	confirmed []string
 
 	unconfirmed bool          // no leader confirms a read, although there may be a majority
+	unreachable bool          // a read cannot connect to the leader
 	changed     chan struct{} // closed and replaced by change; nil: the server has to poll
 }
 
@@ -105,9 +106,13 @@ func (n *node) CouldElect(context.Context) bool {
 func (n *node) ReadIndex(ctx context.Context) (lease.Time, error) {
 	n.mu.Lock()
 	hook, unconfirmed := n.onReading, n.alone || n.unconfirmed
+	unreachable := n.unreachable
 	n.mu.Unlock()
 	if hook != nil {
 		hook()
+	}
+	if unreachable {
+		return 0, &lease.Error{Code: lease.Unavailable, Message: lease.ErrNotLeader.Message, Err: lease.ErrUnreachable}
 	}
 	if unconfirmed {
 		return 0, lease.ErrNotLeader

@@ -179,6 +179,7 @@ func New(cfg Config) *Server {
 	// The authorizer has the compiled policies, so the parts below this package put their questions about policies to it.
 	cfg.Core.QuotaKeeper.MayChange = s.pipeline.authorize.mayChangeQuota
 	cfg.Problems.Watch(health.ClusterQuota, cfg.Core.QuotaKeeper.CheckCluster)
+	cfg.Problems.Watch(health.LeaderUnreachable, s.pipeline.forward.link.check)
 	cfg.Problems.Watch(health.PolicyUnreadable, s.pipeline.authorize.acls.checkPolicies)
 	cfg.Core.Tokens.MayFreeMemory = s.pipeline.authorize.mayFreeMemory
 
@@ -244,6 +245,7 @@ func (s *Server) Open(api, peers net.Listener) {
 	s.wg.Go(func() { s.watchLeader(ctx) })
 	s.wg.Go(func() { s.pipeline.authorize.acls.run(ctx) })
 	s.wg.Go(func() { s.pipeline.forward.elections.run(ctx) })
+	s.wg.Go(func() { s.pipeline.forward.link.run(ctx, s.pipeline.forward.connect) })
 	s.wg.Go(func() { s.pipeline.limits.exchange(ctx) })
 
 	// cork belongs below TLS, where it joins the encrypted writes.

@@ -39,7 +39,7 @@ func (c *Client) Call(ctx context.Context, to Addr, v Verb, body []byte) ([]byte
 	for again := false; ; again = true {
 		p, err := c.conn(ctx, to)
 		if err != nil {
-			return nil, &lease.Error{Code: lease.Unavailable, Message: "cannot reach node", Err: err}
+			return nil, &lease.Error{Code: lease.Unavailable, Message: lease.ErrUnreachable.Message, Err: err}
 		}
 		resp, err := p.call(ctx, begun, v, body)
 		if !errors.Is(err, errNotSent) || again {

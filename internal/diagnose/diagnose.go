@@ -184,7 +184,7 @@ func (r *report) placeOf(kind health.Kind) (question *findings, level string) {
 		return &r.nodeLoss, failure
 
 	case health.DiskFull, health.NotStoring, health.NotApplying, health.StateTooOld, health.StateDiffers, health.NoVote,
-		health.JoinRefused, health.NoSealKey:
+		health.JoinRefused, health.NoSealKey, health.LeaderUnreachable:
 		return &r.nodeLoss, warning
 
 	// These are only warnings, because the member's Start decides the answer.

@@ -13,6 +13,7 @@ const (
 	NotApplying       Kind = "not_applying"
 	NoSealKey         Kind = "no_seal_key"
 	StateTooOld       Kind = "state_too_old"
+	LeaderUnreachable Kind = "leader_unreachable"
 	StateDiffers      Kind = "state_differs"
 	NoVote            Kind = "no_vote"
 	JoinRefused       Kind = "join_refused"
@@ -62,6 +63,7 @@ var kinds = []description{
 	{NoSealKey, "the node lacks the seal key that the cluster uses: stop no other node, see docs/operate/seal-key.md"},
 	{AuditDown, "no audit device of the node accepts records, so it fails every call: repair one, see docs/operate/audit.md"},
 	{StateTooOld, "the node's state is too old to serve: it is catching up or cut off, or there is no leader"},
+	{LeaderUnreachable, "the node hears the leader but cannot connect to it, so it fails writes: check the network and the certificates"},
 	{StateDiffers, "a member's state differs from that of the others: see docs/operate/lost-majority.md"},
 	{NoVote, "the node does not vote until it has caught up: do not stop another node"},
 	{JoinRefused, "the cluster refuses to let the node join"},

@@ -149,6 +149,7 @@ var (
 			"(leasehold operator raft snapshot release): until then, ended leases are invalid, but their credentials remain"}
 	ErrInitialized    = &Error{Code: Invalid, ErrorCode: CodeAlreadyInitialized, Message: "Vault is already initialized"}
 	ErrNotLeader      = &Error{Code: Unavailable, Message: "this node is not the leader"}
+	ErrUnreachable    = &Error{Code: Unavailable, Message: "cannot reach node"}
 	ErrNotInitialized = &Error{Code: Unavailable, ErrorCode: CodeNotInitialized,
 		Message: "the cluster is not initialized: run 'leasehold operator init'"}
 )

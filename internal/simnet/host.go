@@ -129,7 +129,7 @@ func (h *Host) handshake(to netip.AddrPort) (wait time.Duration, answered bool) 
 	}
 
 	out, back := direction{h.name, other.name}, direction{other.name, h.name}
-	if other.off || n.links[out].cut || n.links[back].cut {
+	if other.off || n.links[out].cut || n.links[back].cut || n.links[out].dropsDials {
 		return retransmit, false
 	}
 	return n.travelTime(out) + n.travelTime(back), true

@@ -18,7 +18,8 @@ type direction struct{ from, to string }
 // link is the state of one direction. The zero value has no faults.
 type link struct {
 	Quality
-	cut bool
+	cut        bool
+	dropsDials bool
 }
 
 // SetLatency sets the time that every message takes on a perfect link. Without a latency, virtual time stands still during a loop of
@@ -31,6 +32,11 @@ func (n *Network) SetLatency(d time.Duration) {
 
 // Cut holds back what one host sends to another over TCP, and drops its datagrams. Attempts to connect, in either direction, hang.
 func (n *Network) Cut(from, to string) { n.change(from, to, func(l *link) { l.cut = true }) }
+
+// DropDials makes one host's attempts to connect to another hang until Heal, and lets established connections go on, as a firewall does.
+func (n *Network) DropDials(from, to string) {
+	n.change(from, to, func(l *link) { l.dropsDials = true })
+}
 
 // Restore ends a Cut.
 func (n *Network) Restore(from, to string) { n.change(from, to, func(l *link) { l.cut = false }) }

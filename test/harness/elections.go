@@ -35,6 +35,7 @@ const (
 var (
 	notDone = []string{
 		"the cluster has no leader",
+		"this node cannot connect to the leader",
 		"this node is not the leader",
 		"this node does not lead",
 		"the leader is not ready yet",
