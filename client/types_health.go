@@ -5,8 +5,8 @@ import "time"
 // NodeHealth is a node's condition. Routes that need no token leave out the problems' details and everything from DiskFreeBytes on.
 type NodeHealth struct {
 	// Healthy means that it stores and applies log entries, has the seal key, and that its state is not too old. A follower must also be
-	// able to connect to the leader, and needs an audit device that works if the leader has one. In an HANode from the leader, autopilot
-	// must not have found it unhealthy either.
+	// able to connect to the leader, and needs an audit device that works if the leader has one. A leader must commit its entries. In an
+	// HANode from the leader, autopilot must not have found it unhealthy either.
 	Healthy  bool      `json:"healthy"`
 	Votes    bool      `json:"votes"` // it is a voter and has caught up
 	Problems []Problem `json:"problems"`

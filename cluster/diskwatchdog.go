@@ -15,12 +15,13 @@ import (
 const watchdogChecks = 10
 
 // watchDisk ends the node when raft leads and the disk does not finish an append, whether the node has yielded (diskyield.go) or not. It
-// also runs the awake clock, and uses that clock's ticks for its checks, so that the two need only one timer.
+// also runs the awake clock, and uses that clock's ticks for its checks and for commitWatch, so that all need only one timer.
 func (n *Node) watchDisk(ctx context.Context) {
 	// The clock's callback must not block, so it only signals the loop below.
 	stalled := make(chan struct{}, 1)
 	n.start(func(ctx context.Context) {
 		n.awake.Run(ctx, func() {
+			n.commits.sample()
 			if n.leaderStalls() {
 				signal(stalled)
 			}

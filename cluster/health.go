@@ -16,7 +16,7 @@ import (
 // Health is what a node knows about its own condition.
 type Health struct {
 	// Healthy means that the node stores and applies log entries, has the seal key, and that its state is not too old. A follower
-	// also needs a way to forward requests, and an audit device that works if the leader has one.
+	// also needs a way to forward requests, and an audit device that works if the leader has one. A leader must commit its entries.
 	Healthy bool `json:"healthy"`
 	// Votes means that it is a voter, and has caught up since its disk was last empty or rolled back.
 	Votes    bool             `json:"votes"`
@@ -69,7 +69,9 @@ func (n *Node) healthy() bool {
 
 // failsWrites reports whether a problem makes a node useless for clients, although it stores and applies the log. Autopilot ignores such
 // problems, since the node still counts for the majority.
-func failsWrites(p health.Problem) bool { return p.Kind == health.LeaderUnreachable }
+func failsWrites(p health.Problem) bool {
+	return p.Kind == health.LeaderUnreachable || p.Kind == health.NotCommitting
+}
 
 // leavesRequestsToLeader reports whether clients should avoid this node, because it can record no request and the leader can. It is
 // never true of the leader, so devices that fail everywhere do not leave a balancer without nodes.
@@ -82,6 +84,7 @@ func (n *Node) watchProblems() {
 	n.stores.WatchProblems()
 	n.cfg.Problems.Watch(health.NotStoring, n.checkStoring)
 	n.cfg.Problems.Watch(health.NotApplying, n.checkApplying)
+	n.cfg.Problems.Watch(health.NotCommitting, n.commits.check)
 	n.cfg.Problems.Watch(health.StateTooOld, n.checkAge)
 	n.cfg.Problems.Watch(health.MemoryLow, n.checkMemory)
 	n.cfg.Problems.Watch(health.NoVote, n.checkVote)

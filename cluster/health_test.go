@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -216,6 +217,52 @@ func TestAReadNamesALeaderThatItCannotConnectTo(t *testing.T) {
 		if _, err := follower.ReadIndex(t.Context()); !errors.Is(err, lease.ErrUnreachable) {
 			t.Errorf("the read failed with %v, want %v", err, lease.ErrUnreachable)
 		}
+	})
+}
+
+// TestALeaderThatCommitsNothingIsUnhealthy: the followers answer its heartbeats, so raft keeps it.
+func TestALeaderThatCommitsNothingIsUnhealthy(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		var failing sync.Map // has the IDs of the nodes whose appends fail
+		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			cfg.Problems = new(health.Problems)
+			id := cfg.NodeID
+			cfg.WrapLogStore = func(log raft.LogStore) raft.LogStore {
+				return hookedLog{log, func() error {
+					if _, fails := failing.Load(id); fails {
+						return errors.New("input/output error")
+					}
+					return nil
+				}}
+			}
+		}})
+		leader, followers := settle(t, c)
+		wantCommitting := func(when string, want bool) {
+			t.Helper()
+			if h := leader.Health(); h.Healthy != want || hasProblem(h, health.NotCommitting) == want {
+				t.Errorf("%s: the leader's health = %+v, want healthy: %v", when, h, want)
+			}
+		}
+
+		failing.Store(followers[0].ID(), nil)
+		mustPut(t, leader, "a", "with one follower")
+		time.Sleep(2 * cluster.DefaultStallLimit)
+		wantCommitting("with a majority", true)
+
+		failing.Store(followers[1].ID(), nil)
+		written := make(chan error, 1)
+		go func() { written <- leader.SetAutopilot(t.Context(), fsm.Autopilot{MinQuorum: 3}) }()
+		time.Sleep(cluster.DefaultStallLimit - time.Second)
+		wantCommitting("before the limit", true)
+		time.Sleep(2 * time.Second)
+		wantCommitting("after the limit", false)
+
+		failing.Clear()
+		if err := <-written; err != nil {
+			t.Fatal(err)
+		}
+		wantCommitting("after the repair", true)
 	})
 }
 

@@ -57,6 +57,7 @@ type Node struct {
 	stateCheck *stateCheck
 	diskCheck  *diskCheck
 	yield      *diskYield
+	commits    *commitWatch
 	audit      *auditWatch
 	guard      *memoryGuard
 	compaction *compaction

@@ -81,6 +81,7 @@ func (n *Node) makeChecks(cleared *atomic.Uint64) {
 		interval: cfg.CompareInterval, now: cfg.Now, log: n.log,
 	}
 
+	n.commits = &commitWatch{peers: n.peers, now: n.awake.Now, limit: cfg.StallLimit}
 	n.diskCheck = &diskCheck{diskReports: n.disks, status: n.status, fatal: n.fatal, log: n.log}
 	n.guard = &memoryGuard{peers: n.peers, state: cfg.State, status: n.status, now: cfg.Now, log: n.log, burst: make(chan struct{}, 1)}
 

@@ -180,7 +180,7 @@ func (r *report) placeOf(kind health.Kind) (question *findings, level string) {
 	case health.SettingsDiffer:
 		return nil, ""
 
-	case health.TwoClusters, health.LeadershipFails, health.ListenerEnded:
+	case health.TwoClusters, health.LeadershipFails, health.ListenerEnded, health.NotCommitting:
 		return &r.nodeLoss, failure
 
 	case health.DiskFull, health.NotStoring, health.NotApplying, health.StateTooOld, health.StateDiffers, health.NoVote,

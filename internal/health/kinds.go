@@ -11,6 +11,7 @@ const (
 	DiskFull          Kind = "disk_full"
 	NotStoring        Kind = "not_storing"
 	NotApplying       Kind = "not_applying"
+	NotCommitting     Kind = "not_committing"
 	NoSealKey         Kind = "no_seal_key"
 	StateTooOld       Kind = "state_too_old"
 	LeaderUnreachable Kind = "leader_unreachable"
@@ -60,6 +61,7 @@ var kinds = []description{
 	{DiskFull, "the disk is full: free up space in storage.path"},
 	{NotStoring, "log entries cannot be stored: check the disk"},
 	{NotApplying, "log entries are not being applied: check the node's CPU and memory"},
+	{NotCommitting, "the leader commits nothing, so all writes fail: check the followers' disks, and the network's MTU"},
 	{NoSealKey, "the node lacks the seal key that the cluster uses: stop no other node, see docs/operate/seal-key.md"},
 	{AuditDown, "no audit device of the node accepts records, so it fails every call: repair one, see docs/operate/audit.md"},
 	{StateTooOld, "the node's state is too old to serve: it is catching up or cut off, or there is no leader"},

@@ -77,6 +77,19 @@ tests:
             exp_annotations:
               summary: "Many calls fail because of the problem not_storing"
               description: '"leasehold operator members" shows the node with the problem, "leasehold status" there explains it without a token, and docs/operate/on-call.md says what to do.'
+  - name: "CallsFail: the leader commits nothing"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="not_committing"}', values: "1x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n1"}', values: "1x10"}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: LeaseholdCallsFail
+        exp_alerts:
+          - exp_labels: {job: "leasehold", kind: "not_committing", severity: "page"}
+            exp_annotations:
+              summary: "Many calls fail because of the problem not_committing"
+              description: '"leasehold operator members" shows the node with the problem, "leasehold status" there explains it without a token, and docs/operate/on-call.md says what to do.'
   - name: "CallsFail: the audit devices of a follower fail"
     interval: 1m
     input_series:

@@ -19,7 +19,7 @@ groups:
       # A leader that cannot store or record hands over within seconds, if another node can do better. A limit for the whole cluster pages
       # only by its effect: while more than one in ten of all requests is refused, or of those for new leases and tokens.
       - alert: LeaseholdCallsFail
-        expr: max by (job, kind) (leasehold_problem{kind=~"audit_down|not_storing|not_applying|no_seal_key|no_connections"} == 1 and on (job, instance) leasehold_is_leader == 1) or (max by (job, kind) (leasehold_problem{kind="cluster_quota"}) == 1 and on (job) (sum by (job) (irate(leasehold_http_request_duration_seconds_count{code="429"}[5m])) > 0.1 * sum by (job) (irate(leasehold_http_request_duration_seconds_count[5m])) or sum by (job) (irate(vault_quota_lease_count_violation[5m])) > 0.1 * sum by (job) (irate(vault_expire_register_count[5m]) + irate(vault_expire_register_auth_count[5m]))))
+        expr: max by (job, kind) (leasehold_problem{kind=~"audit_down|not_storing|not_applying|not_committing|no_seal_key|no_connections"} == 1 and on (job, instance) leasehold_is_leader == 1) or (max by (job, kind) (leasehold_problem{kind="cluster_quota"}) == 1 and on (job) (sum by (job) (irate(leasehold_http_request_duration_seconds_count{code="429"}[5m])) > 0.1 * sum by (job) (irate(leasehold_http_request_duration_seconds_count[5m])) or sum by (job) (irate(vault_quota_lease_count_violation[5m])) > 0.1 * sum by (job) (irate(vault_expire_register_count[5m]) + irate(vault_expire_register_auth_count[5m]))))
         for: 150s
         labels: {severity: page}
         annotations:
