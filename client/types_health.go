@@ -20,6 +20,8 @@ type NodeHealth struct {
 	MemoryUsedBytes  uint64 `json:"memory_used_bytes,omitempty"`
 	MemoryLimitBytes uint64 `json:"memory_limit_bytes,omitempty"` // 0: unknown
 
+	Unreachable []string `json:"unreachable,omitempty"` // the members that run, but to which it cannot connect
+
 	CertificateEnds time.Time `json:"certificate_ends,omitzero"` // when the first of its certificates expires
 	LastBackup      time.Time `json:"last_backup,omitzero"`      // the time of its newest backup; if any member uploads, only uploads count
 

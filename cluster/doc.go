@@ -91,7 +91,7 @@
 //	memberstatus.go, lastreports.go  this node's report and the list of members; what absent members last said
 //	survey.go, setups.go             what every node regularly asks the others; differences in their settings
 //	memory.go, memoryguard.go        this node's memory; keeps the state within that of every voter
-//	commitwatch.go                   notices that the leader commits nothing
+//	commitwatch.go, linkwatch.go     notice that the leader commits nothing; that a member runs but cannot be connected to
 //	health.go, metrics.go            this node's condition; its metrics
 //	inspect.go                       asks members on behalf of a diagnosis
 //

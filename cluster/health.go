@@ -22,6 +22,8 @@ type Health struct {
 	Votes    bool             `json:"votes"`
 	Problems []health.Problem `json:"problems,omitempty"` // what is wrong with it now
 
+	Unreachable []string `json:"unreachable,omitempty"` // the members that run, but to which it cannot connect
+
 	DiskFree        uint64    `json:"disk_free,omitempty"`       // free bytes on the file system of its data
 	DiskSize        uint64    `json:"disk_size,omitempty"`       // the size of that file system in bytes; 0 if it is unknown
 	CertificateEnds time.Time `json:"certificate_ends,omitzero"` // from Config.CertificateEnds; zero if there is none
@@ -38,6 +40,7 @@ func (n *Node) Health() Health {
 	self, member := n.server(n.self)
 	h := Health{Votes: member && self.Suffrage == raft.Voter && n.admission.votes(), Problems: n.cfg.Problems.List()}
 	h.Healthy = n.healthy() && n.checkAge() == nil && !n.leavesRequestsToLeader() && !slices.ContainsFunc(h.Problems, failsWrites)
+	h.Unreachable = n.links.unreachable()
 	h.DiskFree, h.DiskSize = n.stores.Space()
 
 	// Level 0 does not mean that an upgrade is under way: the cluster is new, or this node has not applied its log yet.
@@ -88,6 +91,7 @@ func (n *Node) watchProblems() {
 	n.cfg.Problems.Watch(health.StateTooOld, n.checkAge)
 	n.cfg.Problems.Watch(health.MemoryLow, n.checkMemory)
 	n.cfg.Problems.Watch(health.NoVote, n.checkVote)
+	n.cfg.Problems.WatchAll(health.MemberUnreachable, n.links.check)
 	n.cfg.Problems.Watch(health.StateDiffers, n.checkStates)
 	n.cfg.Problems.Watch(health.TwoClusters, n.split.check)
 }

@@ -53,6 +53,7 @@ type Node struct {
 	// The condition of this node and the other members.
 	status     *memberStatus
 	survey     *survey
+	links      *linkWatch
 	hashes     *stateHashes
 	stateCheck *stateCheck
 	diskCheck  *diskCheck
@@ -293,6 +294,7 @@ func (n *Node) startLoops() {
 	n.start(n.origin.learn)
 	n.start(n.watchRequests)
 	n.start(n.survey.run)
+	n.start(n.links.run)
 
 	// Keep the log short, and some disk space in reserve.
 	n.start(n.compaction.run)

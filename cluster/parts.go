@@ -67,6 +67,8 @@ func (n *Node) makeStatus(cleared *atomic.Uint64, pilot *atomic.Pointer[autopilo
 		holdsLevel: cfg.HoldFeatureLevel, split: n.split, targetCalls: cfg.TargetCalls, setup: cfg.Setup,
 	}
 
+	n.links = &linkWatch{peers: n.peers, dial: n.port.Dial, last: &n.status.last, now: cfg.Now}
+
 	// These two need each other: auditWatch asks the members for their status, of which its own report is a part.
 	n.audit = &auditWatch{peers: n.peers, audit: cfg.Audit, status: n.status, transfer: n.transfer, now: cfg.Now, log: n.log}
 	n.status.audit = n.audit.report

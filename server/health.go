@@ -74,7 +74,7 @@ func memberHealth(m cluster.Member) *client.NodeHealth {
 		Healthy: h.Healthy, Votes: h.Votes, Problems: []client.Problem{},
 		FeatureLevel: h.FeatureLevel, FeatureLevelHeldBy: h.LevelHeldBy, FeatureLevelWaitsFor: h.LevelWaitsFor,
 		DiskFreeBytes: h.DiskFree, DiskSizeBytes: h.DiskSize, MemoryUsedBytes: m.Memory.Used, MemoryLimitBytes: m.Memory.Limit,
-		CertificateEnds: h.CertificateEnds.UTC(), LastBackup: h.LastBackup.UTC(),
+		CertificateEnds: h.CertificateEnds.UTC(), LastBackup: h.LastBackup.UTC(), Unreachable: h.Unreachable,
 		Settings: m.Setup.Settings, Certificates: client.NodeCertificates(m.Setup.Certificates),
 	}
 	for _, p := range h.Problems {

@@ -129,7 +129,8 @@ func (f findings) verdict() client.Verdict {
 
 // judgeMajority adds the findings on whether the cluster has a leader, and would keep its majority after the loss of a voter.
 func (r *report) judgeMajority(members []client.HANode) {
-	voters, working := 0, 0
+	voters := 0
+	var working []client.HANode
 	for _, m := range members {
 		if m.Role != "non-voter" {
 			voters++
@@ -142,14 +143,16 @@ func (r *report) judgeMajority(members []client.HANode) {
 		case m.Role == "non-voter" || !m.Health.Healthy || !m.Health.Votes:
 			r.nodeLoss.add(warning, m.NodeID, "it is not a healthy voter", "wait until it has caught up, or fix its problems")
 		default:
-			working++
+			working = append(working, m)
 		}
 	}
 
 	// A bare majority is not enough, because one more voter must be able to fail.
-	if need := voters/2 + 1; working <= need {
-		r.nodeLoss.add(failure, "", fmt.Sprintf("%d of %d voters are healthy, and the cluster needs %d", working, voters, need),
+	if need := voters/2 + 1; len(working) <= need {
+		r.nodeLoss.add(failure, "", fmt.Sprintf("%d of %d voters are healthy, and the cluster needs %d", len(working), voters, need),
 			"stop no node; repair, replace or add members: docs/operate/members.md")
+	} else {
+		r.judgeLinks(working, need)
 	}
 	if !slices.ContainsFunc(members, func(m client.HANode) bool { return m.ActiveNode }) {
 		r.nodeLoss.add(failure, "", "the cluster has no leader", "start the missing members, or see docs/operate/lost-majority.md")
@@ -184,7 +187,7 @@ func (r *report) placeOf(kind health.Kind) (question *findings, level string) {
 		return &r.nodeLoss, failure
 
 	case health.DiskFull, health.NotStoring, health.NotApplying, health.StateTooOld, health.StateDiffers, health.NoVote,
-		health.JoinRefused, health.NoSealKey, health.LeaderUnreachable:
+		health.JoinRefused, health.NoSealKey, health.LeaderUnreachable, health.MemberUnreachable:
 		return &r.nodeLoss, warning
 
 	// These are only warnings, because the member's Start decides the answer.

@@ -61,6 +61,21 @@ var situations = []struct {
 	{"a non-voter is down", "yes yes yes", "does not respond", func(f *facts) {
 		f.Members = append(f.Members, client.HANode{NodeID: "n4", Role: "non-voter"})
 	}},
+	{"one follower cannot connect to the other", "no yes yes", "without n2, too few", func(f *facts) {
+		f.Members[0].Health.Unreachable = []string{"n3"}
+	}},
+	{"a voter cannot connect to a non-voter", "yes yes yes", "does not respond", func(f *facts) {
+		f.Members = append(f.Members, client.HANode{NodeID: "n4", Role: "non-voter"})
+		f.Members[0].Health.Unreachable = []string{"n4"}
+	}},
+	{"five voters can spare a link", "yes yes yes", "", func(f *facts) {
+		for _, id := range []string{"n4", "n5"} {
+			added := f.Members[2]
+			added.NodeID, added.Health = id, new(*added.Health)
+			f.Members, f.Starts[id] = append(f.Members, added), f.Starts["n3"]
+		}
+		f.Members[0].Health.Unreachable = []string{"n3"}
+	}},
 	{"nobody leads", "no yes yes", "no leader", func(f *facts) { f.Members[1].ActiveNode = false }},
 	{"a member does not upload", "yes yes yes", "not set on n3", func(f *facts) { f.Members[2].Health.Settings[bucket] = "" }},
 	{"a member runs an earlier release", "yes unknown yes", "earlier", func(f *facts) { f.Starts["n3"] = diagnose.Start{Unknown: "earlier"} }},

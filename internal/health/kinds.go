@@ -17,6 +17,7 @@ const (
 	LeaderUnreachable Kind = "leader_unreachable"
 	StateDiffers      Kind = "state_differs"
 	NoVote            Kind = "no_vote"
+	MemberUnreachable Kind = "member_unreachable"
 	JoinRefused       Kind = "join_refused"
 	LeadershipFails   Kind = "leadership_fails"
 	ListenerEnded     Kind = "listener_ended"
@@ -68,6 +69,7 @@ var kinds = []description{
 	{LeaderUnreachable, "the node hears the leader but cannot connect to it, so it fails writes: check the network and the certificates"},
 	{StateDiffers, "a member's state differs from that of the others: see docs/operate/lost-majority.md"},
 	{NoVote, "the node does not vote until it has caught up: do not stop another node"},
+	{MemberUnreachable, "the node cannot connect to a running member, so an election may fail: check the network and the certificates"},
 	{JoinRefused, "the cluster refuses to let the node join"},
 	{LeadershipFails, "the node was elected but cannot serve as the leader"},
 	{ListenerEnded, "a port has stopped accepting connections: restart the node"},
