@@ -13,8 +13,8 @@ import (
 )
 
 // CheckFiles opens the files that a start needs, as a start would, and returns the faults that would prevent it: a missing or unreadable
-// file, another node's certificate, a key of the wrong length. It does not read join_token_file, which may be created later. It changes
-// nothing, so a running node can call it.
+// file, another node's certificate, a key of the wrong length or of another cluster. It does not read join_token_file, which may be
+// created later. It changes nothing, so a running node can call it.
 func CheckFiles(c config.Config) (faults []config.Fault) {
 	check := func(key string, err error) {
 		if err == nil {
@@ -58,9 +58,14 @@ func checkSealFiles(c config.Config, check func(key string, err error)) {
 	}
 
 	// A node that has wrapped keys does not depend on its key file.
-	_, _, keyFileErr := seal.LoadKeyFile(c.Seal.KeyFile)
+	keys, _, keyFileErr := seal.LoadKeyFile(c.Seal.KeyFile)
 	if c.Seal.KeyFile != "" && len(wrapped) == 0 {
 		check("seal.key_file", keyFileErr)
+	}
+
+	// A node with sources can get a key that its file lacks.
+	if keyFileErr == nil && !c.Seal.Unattended() {
+		check("seal.key_file", checkKeyID(c.DataDir(), keys))
 	}
 
 	// The key file or any one source is enough for a start, so the faults of sources count only if nothing works.

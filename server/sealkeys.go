@@ -115,7 +115,7 @@ func (n *Node) sealKeyIDs() []string {
 // cannot obtain, it stops the node.
 func (n *Node) watchKey(ctx context.Context) {
 	attempts := 0
-	loggedKey := ""
+	loggedKey, storedKey := "", ""
 
 	for {
 		// The index is read first, so that an entry that is applied during the checks still ends the wait at the bottom.
@@ -126,6 +126,13 @@ func (n *Node) watchKey(ctx context.Context) {
 		if inUse != loggedKey {
 			if known := n.logHash(inUse); known {
 				loggedKey = inUse
+			}
+		}
+
+		// Only "leasehold validate" reads the stored fingerprint, so a failure is just tried again in the next round.
+		if dir := n.config.DataDir(); dir != "" && inUse != "" && inUse != storedKey && ctx.Err() == nil {
+			if storeKeyID(dir, inUse) == nil {
+				storedKey = inUse
 			}
 		}
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // TestWrongSealKey: a node whose key differs from its cluster's does not start, and names the key that it needs. With
@@ -30,6 +32,44 @@ func TestWrongSealKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	startServer(t, args...).serves()
+}
+
+// TestValidateRefusesAWrongSealKey: operators run it before a restart, while the node runs and has locked its data.
+func TestValidateRefusesAWrongSealKey(t *testing.T) {
+	args, dir := single(t, key(1))
+	s := startServer(t, args...)
+	s.serves()
+	keyFile, data := filepath.Join(dir, "seal.key"), filepath.Join(dir, "data")
+	if !harness.Poll(func() bool { _, err := os.Stat(filepath.Join(data, "seal-key-id")); return err == nil }) {
+		t.Fatal("the node does not store the fingerprint of its key")
+	}
+
+	validate := func(keys string) (output string, code int) {
+		t.Helper()
+		if err := os.WriteFile(keyFile, []byte(keys), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		p := startTool(t, []string{"LEASEHOLD_NODE_ID=s1", "LEASEHOLD_BOOTSTRAP_EXPECT=1", "LEASEHOLD_STORAGE__PATH=" + data,
+			"LEASEHOLD_SEAL__KEY_FILE=" + keyFile}, "validate")
+		code = p.awaitEnd()
+		return p.output(), code
+	}
+
+	if output, code := validate(key(2)); code != 1 || !strings.Contains(output, "needs the seal key with fingerprint") {
+		t.Errorf("another key: got exit code %d and %q, want 1 and the key that is needed", code, output)
+	}
+	if output, code := validate(key(2) + "\n" + key(1)); code != 0 {
+		t.Errorf("both keys: got exit code %d, want 0: %s", code, output)
+	}
+
+	s.cmd.Process.Signal(syscall.SIGTERM)
+	s.awaitEnd()
+	if err := os.Remove(filepath.Join(data, "raft.db")); err != nil {
+		t.Fatal(err)
+	}
+	if output, code := validate(key(2)); code != 0 {
+		t.Errorf("another key without data: got exit code %d, want 0: %s", code, output)
+	}
 }
 
 func TestUnusableKeyFiles(t *testing.T) {
