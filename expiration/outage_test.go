@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -410,5 +411,41 @@ func TestARecoveryLeavesTheLaterTurnsOfASlowJob(t *testing.T) {
 
 		r.waitEmpty("a", time.Hour)
 		near(t, "the job's duration", time.Since(begun), 399*time.Second, 5*time.Second)
+	})
+}
+
+func TestAJobKeepsItsRateAfterAnOutage(t *testing.T) {
+	bubble(t, func(r *rig) {
+		const n, rate = 400, 10
+		r.must(&command.SetFeatureLevel{Level: feature.SteadyRates})
+		r.issueMany(n, time.Hour, 0)
+		job := r.must(revocationOfA())[0].Job.ID
+		r.must(&command.PaceJob{Job: job, Rate: rate})
+		done := func() (count int) {
+			r.state.Read(func(v *fsm.View) { count = v.Job(job).Done })
+			return count
+		}
+
+		// The outage lasts until the turns of all leases have passed.
+		repair := r.down()
+		r.lead(2, nil)
+		r.open()
+		time.Sleep(time.Minute)
+		repair()
+		for done() == 0 {
+			time.Sleep(100 * time.Millisecond)
+		}
+
+		// The first second also has the few attempts that failed before the circuit breaker opened.
+		time.Sleep(time.Second)
+		before := done()
+		if before > n/8 {
+			t.Errorf("%d credentials were destroyed in the first second, want about %d", before, rate)
+		}
+		time.Sleep(20 * time.Second)
+		if got := done() - before; got < 19*rate || got > 21*rate {
+			t.Errorf("%d credentials were destroyed in 20 s, want about %d", got, 20*rate)
+		}
+		r.waitEmpty("a", 30*time.Second)
 	})
 }

@@ -45,7 +45,8 @@ func (r *run) claim(ctx context.Context, claims []Claim, timeout time.Duration) 
 		// The state may have changed since the plan, so the log may grant only some of the claims.
 		granted := map[string]*lease.Lease{}
 		if err == nil {
-			r.noteProgress(len(res.Leases) > 0)
+			// Leases that a job's rate has postponed have left the queue, so they are progress too.
+			r.noteProgress(len(res.Leases) > 0 || res.Count > 0)
 			for _, l := range res.Leases {
 				granted[l.ID] = l
 			}

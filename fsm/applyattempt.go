@@ -15,7 +15,7 @@ import (
 // before the call to the target, and a Finish or a Fail after it.
 
 // applyClaim claims due leases for one attempt each, and skips the others. The claim's number is the fencing index, which is sent to
-// the target. The Finish or Fail of the attempt must contain it too (S14).
+// the target. The Finish or Fail of the attempt must contain it too (S14). The result counts the leases that a job's rate has postponed.
 func (c *core) applyClaim(r *Result, m *command.Claim) {
 	if err := c.mayEnd(m.Epoch); err != nil {
 		r.Err = err
@@ -31,6 +31,11 @@ func (c *core) applyClaim(r *Result, m *command.Claim) {
 		// A lease that a paused job holds is not claimed but suspended, so that it is no longer due.
 		suspended := c.suspend(rec)
 		if suspended {
+			continue
+		}
+
+		if postponed := c.postpone(rec); postponed {
+			r.Count++
 			continue
 		}
 

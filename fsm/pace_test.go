@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -98,6 +99,57 @@ func TestAJobsRate(t *testing.T) {
 	}
 	if r := w.one(&command.PaceJob{Job: job.ID + 1000}); r.Err == nil {
 		t.Error("an unknown job was paced")
+	}
+}
+
+// TestAJobDoesNotCatchUp: after an outage, the turns of all leases have passed. Members of the last release claim them all at once.
+func TestAJobDoesNotCatchUp(t *testing.T) {
+	for level, want := range map[uint32][]int{
+		feature.SteadyRates - 1: {10, 0},
+		feature.SteadyRates:     {1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 0},
+	} {
+		w := levelFive(t, 10)
+		w.must(&command.SetFeatureLevel{Level: level})
+		job := w.must(openPrefix("db"))[0].Job
+		w.must(&command.PaceJob{Job: job.ID, Rate: 2})
+		w.sweep(job.ID, 3)
+		w.advance(time.Minute)
+
+		for step, want := range want {
+			if got := w.due(10); got != want {
+				t.Errorf("level %d: %d leases were claimed in step %d, want %d", level, got, step, want)
+			}
+
+			// A node that starts from a snapshot must know how much of the rate is used.
+			if err := w.s.Restore(bytes.NewReader(snapshotOf(t, w.s))); err != nil {
+				t.Fatal(err)
+			}
+			w.s.Read(func(v *fsm.View) {
+				if used := v.Job(job.ID).RateUsed; (used > v.Now()) != (want == 1) {
+					t.Errorf("level %d, step %d: the rate is used until %v, at %v", level, step, used, v.Now())
+				}
+			})
+			w.advance(500 * time.Millisecond)
+		}
+		if err := w.s.CheckInvariants(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestASlowTargetPostponesNothing: its leases are late, but never use up the rate.
+func TestASlowTargetPostponesNothing(t *testing.T) {
+	w := levelFive(t, 10)
+	w.must(&command.SetFeatureLevel{Level: feature.SteadyRates})
+	job := w.must(openPrefix("db"))[0].Job
+	w.must(&command.PaceJob{Job: job.ID, Rate: 2})
+	w.sweep(job.ID, 3)
+
+	for i := range 10 {
+		w.advance(3 * time.Second)
+		if got := w.due(i + 1); got != 1 {
+			t.Errorf("%d leases were claimed in step %d, want the next one", got, i)
+		}
 	}
 }
 

@@ -30,7 +30,8 @@ func (c *core) applyPaceJob(r *Result, m *command.PaceJob) {
 	}
 
 	if j.Paused != m.Paused || j.Rate != int(m.Rate) {
-		j.Paused, j.Rate, j.NextSlot = m.Paused, int(m.Rate), c.now
+		j.Paused, j.Rate = m.Paused, int(m.Rate)
+		j.NextSlot, j.RateUsed = c.now, 0
 		if j.State == lease.JobRevoking {
 			j.State = lease.JobSweeping
 		}
@@ -56,6 +57,49 @@ func (c *core) pace(rec *leases.Record, j *lease.Job) {
 		c.schedule(rec, max(j.NextSlot, e.NextAttempt))
 		j.NextSlot = max(j.NextSlot, c.now).Add(time.Second / time.Duration(j.Rate))
 	}
+}
+
+// rateBurst is how far a job's attempts may get ahead of its rate. It allows for claims that come a little late, and so close together.
+const rateBurst = 250 * time.Millisecond
+
+// postpone counts an attempt at a lease towards the rate of its job. If the rate is used up, it gives the lease the job's next slot instead,
+// and returns true. That happens when slots have passed unused, as in an outage or a freeze, and many leases are due at once.
+//
+// Being late is not enough: at a target that is slower than the rate, all leases are late, and they would be postponed for ever.
+func (c *core) postpone(rec *leases.Record) bool {
+	if c.level < feature.SteadyRates || !rec.Lease.Ending.Paced {
+		return false
+	}
+	j := c.slowestJob(rec.Lease.Ending)
+	if j == nil {
+		return false
+	}
+
+	usedUp := j.RateUsed > c.now.Add(rateBurst)
+	if usedUp {
+		j.NextSlot = max(j.NextSlot, j.RateUsed)
+		c.pace(rec, j)
+	} else {
+		j.RateUsed = max(j.RateUsed, c.now).Add(time.Second / time.Duration(j.Rate))
+	}
+
+	c.jobs.Put(j, c.now)
+	return usedUp
+}
+
+// slowestJob returns a copy of the job with the lowest rate among those that count a lease, nil if none has a rate.
+func (c *core) slowestJob(e *lease.Ending) *lease.Job {
+	var slowest *lease.Job
+	for _, id := range append([]uint64{e.Job}, e.OtherJobs...) {
+		if j := c.jobs.Get(id); j != nil && j.Rate > 0 && (slowest == nil || j.Rate < slowest.Rate) {
+			slowest = j
+		}
+	}
+
+	if slowest == nil {
+		return nil
+	}
+	return c.jobs.Edit(slowest.ID)
 }
 
 // schedule sets the time of a lease's next attempt on behalf of a job's pace. The time 0 suspends the lease.

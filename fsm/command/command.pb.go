@@ -7561,6 +7561,7 @@ type Job struct {
 	Rate          uint32                 `protobuf:"varint,22,opt,name=rate,proto3" json:"rate,omitempty"`                              // attempts a second; 0: no limit
 	NextSlot      int64                  `protobuf:"varint,23,opt,name=next_slot,json=nextSlot,proto3" json:"next_slot,omitempty"`      // when the next attempt may be scheduled
 	StillValid    string                 `protobuf:"bytes,24,opt,name=still_valid,json=stillValid,proto3" json:"still_valid,omitempty"` // from feature level 16 on: why a credential that it covers works until its lease's end
+	RateUsed      int64                  `protobuf:"varint,25,opt,name=rate_used,json=rateUsed,proto3" json:"rate_used,omitempty"`      // from feature level 16 on: until when the attempts so far have used up the rate
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7761,6 +7762,13 @@ func (x *Job) GetStillValid() string {
 		return x.StillValid
 	}
 	return ""
+}
+
+func (x *Job) GetRateUsed() int64 {
+	if x != nil {
+		return x.RateUsed
+	}
+	return 0
 }
 
 type Node struct {
@@ -9684,7 +9692,7 @@ const file_command_proto_rawDesc = "" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x123\n" +
 	"\bmetadata\x18\x03 \x03(\v2\x17.leasehold.command.PairR\bmetadata\x12\x10\n" +
 	"\x03seq\x18\x04 \x01(\x04R\x03seq\x12\x18\n" +
-	"\atainted\x18\x05 \x01(\x04R\atainted\"\x97\x05\n" +
+	"\atainted\x18\x05 \x01(\x04R\atainted\"\xb4\x05\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
 	"\bselector\x18\x02 \x01(\v2\x1b.leasehold.command.SelectorR\bselector\x12\x14\n" +
@@ -9715,7 +9723,8 @@ const file_command_proto_rawDesc = "" +
 	"\x04rate\x18\x16 \x01(\rR\x04rate\x12\x1b\n" +
 	"\tnext_slot\x18\x17 \x01(\x03R\bnextSlot\x12\x1f\n" +
 	"\vstill_valid\x18\x18 \x01(\tR\n" +
-	"stillValid\"6\n" +
+	"stillValid\x12\x1b\n" +
+	"\trate_used\x18\x19 \x01(\x03R\brateUsed\"6\n" +
 	"\x04Node\x12.\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1a.leasehold.command.PutNodeR\x04spec\"q\n" +
 	"\x0fJoinTokenRecord\x12\x17\n" +

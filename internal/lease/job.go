@@ -101,6 +101,7 @@ type Job struct {
 	Paused   bool
 	Rate     int
 	NextSlot Time // when the next attempt may be scheduled
+	RateUsed Time // until when the attempts so far have used up the rate
 
 	// The remaining fields are the position of the sweep. Unmatched is set during the first part of a new round, after a repeat or a
 	// change of pace. That part goes through the leases that the job counts although its selector does not match them, such as those that

@@ -222,7 +222,7 @@ func jobRecord(_ uint64, j *lease.Job) *command.Job {
 		FailedLease: j.FailedLease, Error: j.Error, FailedAt: int64(j.FailedAt), StillValid: j.StillValid,
 		Cursor: j.Cursor, TokenRoot: j.TokenRoot, TokenCursor: j.TokenCursor, Successors: j.Successors,
 		RepeatedBy: j.RepeatedBy, Round: j.Round, Unmatched: j.Unmatched,
-		Paused: j.Paused, Rate: uint32(j.Rate), NextSlot: int64(j.NextSlot),
+		Paused: j.Paused, Rate: uint32(j.Rate), NextSlot: int64(j.NextSlot), RateUsed: int64(j.RateUsed),
 	}
 }
 
@@ -237,7 +237,7 @@ func jobFromRecord(rec *command.Job) *lease.Job {
 		FailedLease: rec.FailedLease, Error: rec.Error, FailedAt: int(rec.FailedAt), StillValid: rec.StillValid,
 		Cursor: rec.Cursor, TokenRoot: rec.TokenRoot, TokenCursor: rec.TokenCursor, Successors: rec.Successors,
 		RepeatedBy: rec.RepeatedBy, Round: rec.Round, Unmatched: rec.Unmatched,
-		Paused: rec.Paused, Rate: int(rec.Rate), NextSlot: lease.Time(rec.NextSlot),
+		Paused: rec.Paused, Rate: int(rec.Rate), NextSlot: lease.Time(rec.NextSlot), RateUsed: lease.Time(rec.RateUsed),
 	}
 
 	if s.GetCriteria() != nil {
