@@ -27,7 +27,6 @@ const peersFile = "raft/peers.json"
 type recovery struct {
 	file    string             // the path of the file that asks for it
 	members raft.Configuration // the members after the recovery
-	holds   bool               // the state is put on hold; true for requestFile, false for peersFile
 }
 
 // recoverPeers carries out the recovery that peersFile or requestFile asks for, before raft starts. All entries of this node's log
@@ -73,7 +72,7 @@ func (n *Node) findRecovery(id disk.Identity) (*recovery, error) {
 		if len(servers) == 0 {
 			return nil, err
 		}
-		return &recovery{file: filepath.Join(n.cfg.DataDir, requestFile), members: raft.Configuration{Servers: servers}, holds: true}, nil
+		return &recovery{file: filepath.Join(n.cfg.DataDir, requestFile), members: raft.Configuration{Servers: servers}}, nil
 	}
 
 	members, err := readPeers(path)
@@ -109,12 +108,7 @@ func (n *Node) recoverState(rc *raft.Config, r *recovery, id string) error {
 	scratch := &adapter{state: fsm.New(), clock: newLogClock(n.cfg.Now), awake: n.awake.Now, fatal: func(err error) { broken = err },
 		understood: n.cfg.FeatureLevel}
 
-	var state raft.ConfigurationStore = scratch
-	if r.holds {
-		state = heldState{scratch, id}
-	}
-
-	err := n.stores.Recover(rc, state, n.transport, r.members)
+	err := n.stores.Recover(rc, heldState{scratch, id}, n.transport, r.members)
 	return errors.Join(err, broken)
 }
 
@@ -166,7 +160,7 @@ func (n *Node) finishRecovery(r *recovery, id disk.Identity) error {
 	if err := n.beginLineage(id); err != nil {
 		return err
 	}
-	n.log.Warn("the cluster is recovered", "file_is_now", done, "recovery_id", id.Recovering, "hold", r.holds)
+	n.log.Warn("the cluster is recovered", "file_is_now", done, "recovery_id", id.Recovering)
 	return nil
 }
 
@@ -188,15 +182,12 @@ func readPeers(path string) (raft.Configuration, error) {
 }
 
 // id returns the ID of a recovery. before is the ID of the previous recovery of this node's data, if any. The result is the same on all
-// nodes whose data has gone through the same recoveries, that get the same members, and that agree about the hold. The cluster's own ID
-// does not change in a recovery, because it is part of the names of credentials.
+// nodes whose data has gone through the same recoveries, and that get the same members. The cluster's own ID does not change in a
+// recovery, because it is part of the names of credentials.
 func (r *recovery) id(before string) string {
-	list := []string{before}
-
-	// A node that recovers without the hold has another state at the same index, so nodes with the hold must refuse it.
-	if r.holds {
-		list = append(list, "hold")
-	}
+	// A node of release 0.9.0 or earlier recovers by peersFile without a hold, and leaves that word out. It has another state at the same
+	// index, so it must be refused.
+	list := []string{before, "hold"}
 
 	for _, s := range r.members.Servers {
 		list = append(list, fmt.Sprintf("%q %v", s.ID, s.Suffrage))

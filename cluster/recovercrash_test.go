@@ -84,8 +84,8 @@ func killRecovery(t *testing.T, file string) {
 				what := fmt.Sprintf("killed after %d steps, the file put back: %t", steps, putBack)
 				for range 2 {
 					got, held := startRecovered(t, c, cfg, dir, what)
-					if held != requested {
-						t.Errorf("%s: held is %t, want %t", what, held, requested)
+					if !held {
+						t.Errorf("%s: there is no hold", what)
 					}
 					if lineage == "" {
 						lineage = got

@@ -64,7 +64,7 @@ func RequestRecovery(ctx context.Context, dir string, members []string, now time
 
 	// At a start, peersFile would take precedence over the request.
 	if _, err := os.Stat(filepath.Join(dir, peersFile)); err == nil {
-		return nil, fmt.Errorf("%s asks for a recovery without a hold: remove it first", filepath.Join(dir, peersFile))
+		return nil, fmt.Errorf("%s asks for a recovery already: remove it first", filepath.Join(dir, peersFile))
 	}
 
 	// A recovery that has begun must be completed as it was requested. Any other request is replaced, even a damaged one.

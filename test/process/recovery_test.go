@@ -97,6 +97,10 @@ func TestS1_LostMajorityIsRecovered(t *testing.T) {
 		t.Errorf("peers.json was renamed to %v, want one file", done)
 	}
 
+	if out, err := c.cli(left, "operator", "raft", "snapshot", "release"); err != nil || !strings.Contains(out, "Released the hold") {
+		t.Fatalf("release: got %v and\n%s\nwant the release of a hold", err, out)
+	}
+
 	intact := func(node int) {
 		t.Helper()
 		for _, id := range ids[1:] {
