@@ -162,8 +162,11 @@ type Request struct {
 	// MayList reports whether the caller may list a path within the mount, so that a warning may name what is there. It is set only for
 	// Handle, and may be nil in tests.
 	MayList func(path string) bool
-	// Origin identifies the last restore and the last recovery: see Lineage. May be nil in tests.
-	Origin interface{ Lineage() string }
+	// Origin identifies the last restore and the last recovery: see Lineage and LeaseLineage. May be nil in tests.
+	Origin interface {
+		Lineage() string
+		LeaseLineage() string
+	}
 	// Features returns the cluster's feature level. It is used through HasLevel. May be nil in tests.
 	Features interface{ FeatureLevel() uint32 }
 	// Log is the server's log, for failures that no caller is told of. May be nil in tests.
@@ -205,6 +208,15 @@ func (r *Request) Lineage() string {
 		return "/"
 	}
 	return r.Origin.Lineage()
+}
+
+// LeaseLineage is like Lineage, but does not change with a restore that keeps the leases. A lease that was issued under another one may have
+// been revoked in a part of the history that was lost.
+func (r *Request) LeaseLineage() string {
+	if r.Origin == nil {
+		return "/"
+	}
+	return r.Origin.LeaseLineage()
 }
 
 // HintOfRoles returns the hint for a role that does not exist, in an engine that lists its roles at roles/.

@@ -71,6 +71,9 @@
 // number of commands and the members' records never go back. During a RestoreHold, Expire, Sweep and the claims are refused,
 // so no credential is destroyed. Requests can still revoke leases, and leases that have ended remain unusable for their holders.
 //
+// A restore of the cluster's own snapshot keeps the leases, tokens and jobs of the running state, and ends those that are newer than the
+// snapshot. Any other restore is a rewind: it takes them from the snapshot too.
+//
 // Each restore has an ID, which is the lineage of the states that follow it. Every leader begins by writing its lineage to the log,
 // and a node whose state has another one stops.
 //
@@ -132,6 +135,8 @@
 //	snapshot.go          writing a snapshot
 //	restore.go           loading one
 //	replace.go           an operator's restore, through the log
+//	ownsnapshot.go       whether a restore can keep the leases
+//	keptleases.go        how it does
 //	amend.go             changing a snapshot before it is restored
 //	restorehold.go       the hold after a restore
 //	extension.go         extending leases during that hold

@@ -37,6 +37,11 @@ func (c *core) applyExtendLeases(r *Result, m *command.ExtendLeases) {
 		return
 	}
 
+	// These leases have lost no time, so an extension could only revive those that have expired.
+	if c.restoreHold.LeasesKept {
+		return
+	}
+
 	hold := *c.restoreHold
 	e := hold.Extension
 	if e.Until == 0 {
@@ -101,9 +106,9 @@ func (v *View) EndsAtRelease(l *lease.Lease, now lease.Time) (asItIs, extended b
 		return false, false
 	}
 
-	// An extension does not save a lease that had already ended in the snapshot.
+	// An extension does not save a lease that had already ended in the snapshot, or that the restore has kept.
 	h := v.c.restoreHold
-	if v.c.effectiveStatus(l, max(h.SnapshotNow, h.Extension.Done)) > lease.Active {
+	if h.LeasesKept || v.c.effectiveStatus(l, max(h.SnapshotNow, h.Extension.Done)) > lease.Active {
 		return true, true
 	}
 

@@ -19,6 +19,9 @@ func LevelOf(cmd Command) uint32 {
 	if m, ok := cmd.(*command.Finish); ok && m.StillValid {
 		return feature.StillValid
 	}
+	if m, ok := cmd.(*command.CommitRestore); ok && m.KeepLeases {
+		return feature.KeptLeases
+	}
 	if m, ok := cmd.(*command.PutQuota); ok && (m.Kind == uint32(Storage) || m.MaxBytes != 0) {
 		return feature.StorageQuotas
 	}

@@ -87,7 +87,7 @@ func (c *core) forgetHolders() {
 // forgetHoldersOf marks a new mount in the same way if it is enabled during a hold, because it may then stand in for a mount that the
 // snapshot does not have. m may be nil.
 func (c *core) forgetHoldersOf(m *lease.Mount) {
-	if m != nil && c.restoreHold != nil && c.provenance.forgottenAt != 0 {
+	if m != nil && c.restoreHold.LostLeases() && c.provenance.forgottenAt != 0 {
 		c.provenance.forgotten = append(slices.Clone(c.provenance.forgotten), m.ID)
 	}
 }

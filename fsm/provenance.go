@@ -18,20 +18,39 @@ type provenance struct {
 	// After any restore or recovery, roles with max_holders wait for a clean comparison of their mount.
 	forgotten   []string // UUIDs of the mounts that have not had one. Immutable
 	forgottenAt uint64   // the sequence number at that restore or recovery; 0 if there was none
+
+	// A restore that keeps the leases changes the lineage like any other, but the history of the leases goes on.
+	keptLeases bool   // the last restore has kept them
+	lastRewind string // if so, the ID of the last restore that has not; "" if there was none
 }
 
 // record returns the provenance as snapshots store it, nil if there is nothing to store.
 func (p provenance) record() *command.Provenance {
-	if !p.drill && !p.unreconciled && len(p.mounts) == 0 && p.forgottenAt == 0 {
+	if !p.drill && !p.unreconciled && len(p.mounts) == 0 && p.forgottenAt == 0 && !p.keptLeases {
 		return nil
 	}
 	return &command.Provenance{Drill: p.drill, Unreconciled: p.unreconciled, UnreconciledMounts: p.mounts,
-		ForgottenMounts: p.forgotten, ForgottenAt: p.forgottenAt}
+		ForgottenMounts: p.forgotten, ForgottenAt: p.forgottenAt, KeptLeases: p.keptLeases, LastRewind: p.lastRewind}
 }
 
 // provenanceFromRecord undoes record. m may be nil.
 func provenanceFromRecord(m *command.Provenance) provenance {
-	return provenance{m.GetDrill(), m.GetUnreconciled(), m.GetUnreconciledMounts(), m.GetForgottenMounts(), m.GetForgottenAt()}
+	return provenance{m.GetDrill(), m.GetUnreconciled(), m.GetUnreconciledMounts(), m.GetForgottenMounts(), m.GetForgottenAt(),
+		m.GetKeptLeases(), m.GetLastRewind()}
+}
+
+// continuedBy returns the provenance after a restore that keeps the leases of live; p is that of the snapshot. Such a restore forgets no
+// lease, so it adds no restriction. Only a mount that live no longer has gets back those that it had in the snapshot.
+func (p provenance) continuedBy(live *core) provenance {
+	merge := func(present, past []string) []string {
+		returning := slices.DeleteFunc(slices.Clone(past), live.mounts.Exists)
+		return slices.Compact(slices.Sorted(slices.Values(slices.Concat(present, returning))))
+	}
+
+	next := live.provenance
+	next.mounts, next.forgotten = merge(next.mounts, p.mounts), merge(next.forgotten, p.forgotten)
+	next.keptLeases, next.lastRewind = true, live.lastRewind()
+	return next
 }
 
 // checkDrill returns why this state, from a snapshot, cannot replace old, as a drill or for real; nil if it can. A drill never ends, so it

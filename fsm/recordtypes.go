@@ -25,6 +25,9 @@ type recordType struct {
 	// go back to the time of the snapshot.
 	keep func(old *core)
 
+	// live means that a restore which keeps the leases ignores the snapshot's records, and takes those of the running state.
+	live bool
+
 	// dropMount and dropNamespace remove the records that belong to a mount or a namespace, once that has no leases and is removed.
 	dropMount, dropNamespace func(id string)
 
@@ -58,12 +61,12 @@ func (c *core) listRecordTypes() []recordType {
 		{number: 5, freeze: c.mounts.Freeze, load: decode(c.mounts.Load), dropMount: c.mounts.Remove},
 		{number: 6, freeze: c.entries.Freeze, load: decode(func(m *command.Entry) { c.entries.Load(m, c.mounts.Exists) }),
 			dropMount: c.entries.DropMount, sealed: c.entries.EachSealed, reseal: c.entries.Reseal},
-		{number: 7, freeze: c.tokens.Freeze, load: decode(c.tokens.Load)},
-		{number: 8, freeze: func() table.Frozen { return c.leases.Freeze(&c.host.mu) }, load: c.leases.Load,
+		{number: 7, freeze: c.tokens.Freeze, load: decode(c.tokens.Load), live: true},
+		{number: 8, freeze: func() table.Frozen { return c.leases.Freeze(&c.host.mu) }, load: c.leases.Load, live: true,
 			begin: func() { c.leases.Begin(c.now) }, finish: c.linkLeases,
 			dropNamespace: c.leases.DropNamespace, sealed: c.leases.EachSealed, reseal: c.resealLease},
-		{number: 9, freeze: c.jobs.Freeze, load: decode(c.jobs.Load)},
-		{number: 10, freeze: c.keys.Freeze, load: decode(c.keys.Load)},
+		{number: 9, freeze: c.jobs.Freeze, load: decode(c.jobs.Load), live: true},
+		{number: 10, freeze: c.keys.Freeze, load: decode(c.keys.Load), live: true},
 		{number: 37, freeze: c.quotas.FreezeConfig, load: decode(c.quotas.LoadConfig)},
 		{number: 36, freeze: c.quotas.Freeze, load: decode(c.quotas.Load),
 			begin:         func() { c.quotas.Begin(c.seq) },
@@ -75,7 +78,7 @@ func (c *core) listRecordTypes() []recordType {
 				c.journals = old.journals
 			}
 		}},
-		{number: 34, freeze: c.keys.FreezeCreators, load: decode(c.keys.LoadCreator)},
+		{number: 34, freeze: c.keys.FreezeCreators, load: decode(c.keys.LoadCreator), live: true},
 		{number: 50, freeze: c.locks.FreezeCommon, load: decode(c.locks.LoadCommon)},
 		{number: 51, freeze: c.locks.Freeze, load: decode(c.locks.Load), keep: c.forgetLocks},
 		{number: 52, freeze: c.locks.FreezeWaiters, load: decode(c.locks.LoadWaiter),

@@ -128,6 +128,9 @@ func (c *core) rebase(g baseline, m *command.CommitRestore) *lease.Error {
 	}
 
 	c.restoreHold, c.lineage = hold, m.Restore
+
+	// Whatever the snapshot says of its own last restore does not describe this one.
+	c.provenance.keptLeases, c.provenance.lastRewind = false, ""
 	return nil
 }
 
@@ -136,30 +139,72 @@ type unpacked struct {
 	restore string       // the ID of the restore
 	on      baseline     // the state that core was rebased on
 	core    *core        // the restored state; not usable if err is set
+	kept    *keptLeases  // what core has of the running state's leases; nil if it has those of the snapshot
 	err     *lease.Error // why the restore is refused
 }
 
-// unpack decodes the parts into a new state that is rebased on the given baseline. It does not change the current state.
-func (s staged) unpack(host *State, on baseline, m *command.CommitRestore) *unpacked {
+// unpack decodes the parts into a new state that is rebased on the given baseline. It does not change live, the running state, and reads it
+// only inside of reading, which takes the state's lock unless the caller has it.
+func (s staged) unpack(live *core, reading func(func()), on baseline, m *command.CommitRestore) *unpacked {
 	parts := make([]io.Reader, len(s.parts))
 	for i, p := range s.parts {
 		parts[i] = bytes.NewReader(p)
 	}
 
-	// The header is rebased before the other records are loaded, because their indexes depend on log time and the sequence number.
-	u := &unpacked{restore: m.Restore, on: on, core: newCore(host)}
-	err := u.core.load(bufio.NewReaderSize(flate.NewReader(io.MultiReader(parts...)), snapshotBuffer), func() error {
-		if u.err = u.core.rebase(on, m); u.err != nil {
-			return u.err
-		}
-		return nil
-	})
+	u := &unpacked{restore: m.Restore, on: on, core: newCore(live.host)}
+	err := u.load(bufio.NewReaderSize(flate.NewReader(io.MultiReader(parts...)), snapshotBuffer), live, reading, m)
 
-	// An error of rebase is returned as it is. Any other means that the parts are not a snapshot that this build can read.
+	// A refusal is returned as it is. Any other error means that the parts are not a snapshot that this build can read.
 	if err != nil && u.err == nil {
 		u.err = lease.Errorf(lease.Invalid, "the snapshot cannot be read: %v", err)
 	}
 	return u
+}
+
+// load builds u.core from a snapshot. If the restore is refused, it also sets u.err.
+func (u *unpacked) load(snapshot *bufio.Reader, live *core, reading func(func()), m *command.CommitRestore) error {
+	c := u.core
+
+	// The header is rebased before the other records are loaded, because their indexes depend on log time and the sequence number.
+	err := c.loadRecords(snapshot, func() error {
+		if m.KeepLeases {
+			reading(func() { u.beginKeeping(live) })
+		}
+		if u.err == nil {
+			u.err = c.rebase(u.on, m)
+		}
+		if u.err != nil {
+			return u.err
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+
+	if u.kept != nil {
+		reading(func() {
+			if u.err = c.checkDestroyable(live); u.err == nil {
+				u.kept.collect()
+			}
+		})
+		if u.err != nil {
+			return u.err
+		}
+		u.kept.load()
+	}
+	return c.finishLoading()
+}
+
+// beginKeeping prepares a restore that keeps the leases of live, or refuses it. u.core has only the snapshot's header, as it was written.
+func (u *unpacked) beginKeeping(live *core) {
+	if why := u.core.whyRewinds(live); why != "" {
+		u.err = lease.Errorf(lease.Conflict, "the leases cannot be kept, because %s", why)
+		return
+	}
+
+	u.kept = &keptLeases{live: live, restored: u.core, snapshotSeq: u.core.seq}
+	u.core.ignoreLiveRecords()
 }
 
 // unpackAhead decodes the staged snapshot before the lock is taken, if a CommitRestore is alone in its entry, as leaders always
@@ -175,13 +220,15 @@ func (s *State) unpackAhead(index uint64, now lease.Time, cmds []decoded) {
 	}
 
 	s.mu.RLock()
-	have, on := s.core.staged, s.core.baseline()
+	live, have, on := s.core, s.core.staged, s.core.baseline()
 	s.mu.RUnlock()
 
 	// This predicts the baseline that applyCommitRestore will see. If the prediction is wrong, the snapshot is decoded again there.
 	on.index, on.now, on.seq = max(on.index, index), max(on.now, now, 1), on.seq+1
 	if have.complete(m) && m.Epoch == on.epoch {
-		s.unpacked = have.unpack(s, on, m)
+		// Only this goroutine applies commands, so the leases that it reads now are those that the commit finds.
+		reading := func(fn func()) { s.Read(func(*View) { fn() }) }
+		s.unpacked = have.unpack(live, reading, on, m)
 	}
 }
 
@@ -227,7 +274,7 @@ func (c *core) applyCommitRestore(r *Result, m *command.CommitRestore) {
 
 	// Normally unpackAhead has already decoded the snapshot.
 	if ready == nil || ready.restore != m.Restore || ready.on != on {
-		ready = have.unpack(c.host, on, m)
+		ready = have.unpack(c, func(fn func()) { fn() }, on, m)
 	}
 	if r.Err = ready.err; r.Err != nil {
 		return
@@ -241,12 +288,7 @@ func (c *core) applyCommitRestore(r *Result, m *command.CommitRestore) {
 		ready.core.noteProvenance(c, m)
 	}
 
-	// Take over what must not go back to the time of the snapshot, such as the records of the members.
-	for _, t := range ready.core.recordTypes {
-		if t.keep != nil {
-			t.keep(c)
-		}
-	}
+	ready.takeOver(c)
 
 	// Any lease may have changed, so all that this node keeps or waits for has to be looked at again.
 	c.host.calls.markLost()
@@ -255,4 +297,23 @@ func (c *core) applyCommitRestore(r *Result, m *command.CommitRestore) {
 	c.host.audits.Add(1)
 	c.host.watch.all()
 	c.host.wakeUp()
+}
+
+// takeOver gives the restored state what must not go back to the time of the snapshot, such as the records of the members. live is not used
+// afterwards.
+func (u *unpacked) takeOver(live *core) {
+	was := u.core.provenance
+	if u.kept != nil {
+		u.kept.noteEnds()
+	}
+
+	for _, t := range u.core.recordTypes {
+		if t.keep != nil {
+			t.keep(live)
+		}
+	}
+
+	if u.kept != nil {
+		u.kept.finish(was)
+	}
 }

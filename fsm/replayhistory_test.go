@@ -108,11 +108,13 @@ func (h *history) planRestore() {
 		}
 	}
 	var epoch uint64
-	h.s.Read(func(v *fsm.View) { epoch = v.Epoch() })
+	var level uint32
+	h.s.Read(func(v *fsm.View) { epoch, level = v.Epoch(), v.FeatureLevel() })
 	for _, cmd := range restoreCommands(h.t, snapshot, h.fresh("r"), epoch, 1000) {
 		h.planned = append(h.planned, []fsm.Command{cmd})
 	}
 	last := len(h.planned) - 1
+	h.planned[last][0].(*command.CommitRestore).KeepLeases = level >= feature.KeptLeases && h.IntN(4) > 0
 	if h.IntN(2) == 0 { // a commit that is not alone is not unpacked ahead
 		h.planned[last] = append(h.planned[last], &command.ReleaseHold{})
 	}

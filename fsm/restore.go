@@ -18,7 +18,7 @@ import (
 // verified against the record count and the checksum, and then swapped in (S22).
 func (s *State) Restore(r io.Reader) error {
 	c := newCore(s)
-	if err := c.load(bufio.NewReaderSize(r, snapshotBuffer), func() error { return nil }); err != nil {
+	if err := c.load(bufio.NewReaderSize(r, snapshotBuffer)); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
 
@@ -38,9 +38,17 @@ func (s *State) Restore(r io.Reader) error {
 	return nil
 }
 
-// load reads a snapshot into an empty core. It calls headed once the header is loaded. That function may change the header's fields before
-// the other records are loaded and indexed.
-func (c *core) load(r *bufio.Reader, headed func() error) error {
+// load reads a snapshot into an empty core.
+func (c *core) load(r *bufio.Reader) error {
+	if err := c.loadRecords(r, func() error { return nil }); err != nil {
+		return err
+	}
+	return c.finishLoading()
+}
+
+// loadRecords stores the records of a snapshot in an empty core, which is usable after finishLoading. It calls headed once the header is
+// loaded. That function may change the header's fields before the other records are loaded and indexed.
+func (c *core) loadRecords(r *bufio.Reader, headed func() error) error {
 	sum := sha256.New()
 	magic := make([]byte, len(snapshotMagic))
 	if _, err := io.ReadFull(r, magic); err != nil || string(magic) != snapshotMagic {
@@ -73,7 +81,7 @@ func (c *core) load(r *bufio.Reader, headed func() error) error {
 			if !bytes.Equal(body, want) {
 				return errors.New("the checksum or the number of records is wrong: the snapshot is damaged")
 			}
-			return c.finishLoading()
+			return nil
 		}
 
 		// The checksum also covers the type and the length of each record, so these are encoded again.
@@ -101,6 +109,15 @@ func (c *core) loadRecord(number byte, body []byte) error {
 		}
 	}
 	return fmt.Errorf("unknown record type %d: the snapshot was written by a newer leasehold", number)
+}
+
+// ignoreLiveRecords makes loadRecords skip the record types that a restore takes from the running state.
+func (c *core) ignoreLiveRecords() {
+	for i := range c.recordTypes {
+		if t := &c.recordTypes[i]; t.live {
+			t.load = func([]byte) error { return nil }
+		}
+	}
 }
 
 // beginLoading calls headed, and then prepares the tables for their records.

@@ -8,7 +8,8 @@ import (
 )
 
 // RestoreHold exists while nothing may be destroyed after a restore, because leases that were renewed after the snapshot look
-// expired (S23). It lasts until an operator releases it. After a recovery, the end of the remaining log stands for the snapshot.
+// expired (S23), or were issued since and have ended. It lasts until an operator releases it. After a recovery, the end of the remaining
+// log stands for the snapshot.
 type RestoreHold struct {
 	Restore       string     // the ID of the restore or the recovery
 	Reason        string     // the operator's text, or recoveryReason
@@ -19,6 +20,7 @@ type RestoreHold struct {
 	Previous      string     // where the state from before was saved, "" if that is not known
 	SourceMembers []Node     // the members of the other clusters that the state comes from, which may still run
 	Extension     Extension  // how far the leases were extended during the hold
+	LeasesKept    bool       // the restore has kept the running state's leases, so none has lost a renewal, and none is extended
 }
 
 // recoveryReason is the Reason of the hold after a recovery. IsRecovery recognizes such a hold by it.
@@ -26,22 +28,25 @@ const recoveryReason = "recovered from a lost majority"
 
 var errRecoveryHold = &lease.Error{Code: lease.Conflict,
 	Message: "the cluster was recovered and nothing is destroyed until an operator releases the hold " +
-		"(leasehold operator raft snapshot release -extend): until then, ended leases are invalid, but their credentials remain"}
+		"(leasehold operator raft snapshot release): until then, ended leases are invalid, but their credentials remain"}
 
 // HoldForRecovery begins a hold without a log entry. It is only for the state from which a recovery writes its snapshot, and depends
-// on nothing but id and the applied commands. An existing hold stays, since it reaches further back.
+// on nothing but id and the applied commands. An existing hold stays if it reaches further back, which one with LeasesKept does not.
 func (s *State) HoldForRecovery(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	// Below the level of ReleaseHold there is no hold, because nobody could release it.
-	if c := s.core; c.restoreHold == nil && c.level >= LevelOf(&command.ReleaseHold{}) {
+	if c := s.core; !c.restoreHold.LostLeases() && c.level >= LevelOf(&command.ReleaseHold{}) {
 		c.restoreHold = &RestoreHold{Restore: id, Reason: recoveryReason, Since: c.now, SnapshotNow: c.now}
 	}
 }
 
 // IsRecovery reports whether there is a hold that follows a recovery from a lost majority.
 func (h *RestoreHold) IsRecovery() bool { return h != nil && h.Reason == recoveryReason }
+
+// LostLeases reports whether there is a hold, and its state may lack leases, renewals and revocations.
+func (h *RestoreHold) LostLeases() bool { return h != nil && !h.LeasesKept }
 
 // Refusal returns the error for what the hold prevents. h may be nil if it was released meanwhile.
 func (h *RestoreHold) Refusal() *lease.Error {
@@ -61,7 +66,8 @@ func (h *RestoreHold) record() *command.RestoreHold {
 		return nil
 	}
 	m := &command.RestoreHold{Restore: h.Restore, Reason: h.Reason, Since: int64(h.Since), SnapshotIndex: h.SnapshotIndex,
-		SnapshotNow: int64(h.SnapshotNow), Cluster: h.Cluster, Previous: h.Previous, Extension: h.Extension.record()}
+		SnapshotNow: int64(h.SnapshotNow), Cluster: h.Cluster, Previous: h.Previous, Extension: h.Extension.record(),
+		LeasesKept: h.LeasesKept}
 	for _, n := range h.SourceMembers {
 		m.SourceMembers = append(m.SourceMembers, &command.PutNode{Id: n.ID, PeerAddr: n.PeerAddr, ApiAddr: n.APIAddr})
 	}
@@ -74,7 +80,7 @@ func restoreHoldFromRecord(m *command.RestoreHold) *RestoreHold {
 	}
 	h := &RestoreHold{Restore: m.Restore, Reason: m.Reason, Since: lease.Time(m.Since), SnapshotIndex: m.SnapshotIndex,
 		SnapshotNow: lease.Time(m.SnapshotNow), Cluster: m.Cluster, Previous: m.Previous,
-		Extension: extensionFromRecord(m.Extension)}
+		Extension: extensionFromRecord(m.Extension), LeasesKept: m.LeasesKept}
 	for _, n := range m.SourceMembers {
 		h.SourceMembers = append(h.SourceMembers, Node{ID: n.Id, PeerAddr: n.PeerAddr, APIAddr: n.ApiAddr})
 	}

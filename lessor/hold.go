@@ -83,7 +83,7 @@ func (l *Lessor) PreviewRelease(ctx context.Context) ([]*Released, error) {
 		v.EachMount(func(m *lease.Mount) {
 			atTarget := l.router.HasTarget(m)
 			byMount[m.ID] = &Released{Namespace: paths[m.Namespace], Mount: m, AtTarget: atTarget,
-				Reconciles: atTarget && !v.AwaitsReconcile(m.ID)}
+				Reconciles: atTarget && v.RestoreHold().LostLeases() && !v.AwaitsReconcile(m.ID)}
 		})
 	})
 

@@ -903,10 +903,11 @@ type CommitRestore struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Restore       string                 `protobuf:"bytes,1,opt,name=restore,proto3" json:"restore,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Parts         uint64                 `protobuf:"varint,3,opt,name=parts,proto3" json:"parts,omitempty"`      // how many there must be
-	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`     // for operators
-	Drill         bool                   `protobuf:"varint,5,opt,name=drill,proto3" json:"drill,omitempty"`      // the cluster becomes a drill, for good; from feature level 8
-	Previous      string                 `protobuf:"bytes,6,opt,name=previous,proto3" json:"previous,omitempty"` // where the state from before was saved, for operators; from feature level 8
+	Parts         uint64                 `protobuf:"varint,3,opt,name=parts,proto3" json:"parts,omitempty"`                             // how many there must be
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                            // for operators
+	Drill         bool                   `protobuf:"varint,5,opt,name=drill,proto3" json:"drill,omitempty"`                             // the cluster becomes a drill, for good; from feature level 8
+	Previous      string                 `protobuf:"bytes,6,opt,name=previous,proto3" json:"previous,omitempty"`                        // where the state from before was saved, for operators; from feature level 8
+	KeepLeases    bool                   `protobuf:"varint,7,opt,name=keep_leases,json=keepLeases,proto3" json:"keep_leases,omitempty"` // leases, tokens and jobs are those of the running state; from feature level 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -981,6 +982,13 @@ func (x *CommitRestore) GetPrevious() string {
 		return x.Previous
 	}
 	return ""
+}
+
+func (x *CommitRestore) GetKeepLeases() bool {
+	if x != nil {
+		return x.KeepLeases
+	}
+	return false
 }
 
 // ExtendLeases is one step of extending the leases of a held state by the time since its snapshot.
@@ -5955,6 +5963,7 @@ type RestoreHold struct {
 	Previous      string                 `protobuf:"bytes,7,opt,name=previous,proto3" json:"previous,omitempty"`                                 // where the state from before was saved
 	SourceMembers []*PutNode             `protobuf:"bytes,8,rep,name=source_members,json=sourceMembers,proto3" json:"source_members,omitempty"`  // members of the other clusters that the state comes from
 	Extension     *Extension             `protobuf:"bytes,9,opt,name=extension,proto3" json:"extension,omitempty"`
+	LeasesKept    bool                   `protobuf:"varint,10,opt,name=leases_kept,json=leasesKept,proto3" json:"leases_kept,omitempty"` // the restore has kept the running state's leases, so they have lost no time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6052,6 +6061,13 @@ func (x *RestoreHold) GetExtension() *Extension {
 	return nil
 }
 
+func (x *RestoreHold) GetLeasesKept() bool {
+	if x != nil {
+		return x.LeasesKept
+	}
+	return false
+}
+
 // Extension says how far the leases of a held state were extended.
 type Extension struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6129,6 +6145,8 @@ type Provenance struct {
 	UnreconciledMounts []string               `protobuf:"bytes,3,rep,name=unreconciled_mounts,json=unreconciledMounts,proto3" json:"unreconciled_mounts,omitempty"` // UUIDs of the snapshot's mounts that no operator has compared, sorted
 	ForgottenMounts    []string               `protobuf:"bytes,4,rep,name=forgotten_mounts,json=forgottenMounts,proto3" json:"forgotten_mounts,omitempty"`          // UUIDs of the mounts without a clean comparison since the last restore or recovery
 	ForgottenAt        uint64                 `protobuf:"varint,5,opt,name=forgotten_at,json=forgottenAt,proto3" json:"forgotten_at,omitempty"`                     // number of the command of that
+	KeptLeases         bool                   `protobuf:"varint,6,opt,name=kept_leases,json=keptLeases,proto3" json:"kept_leases,omitempty"`                        // the last restore has kept the running state's leases; from feature level 16
+	LastRewind         string                 `protobuf:"bytes,7,opt,name=last_rewind,json=lastRewind,proto3" json:"last_rewind,omitempty"`                         // if so, the last restore that has not; "": none
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -6196,6 +6214,20 @@ func (x *Provenance) GetForgottenAt() uint64 {
 		return x.ForgottenAt
 	}
 	return 0
+}
+
+func (x *Provenance) GetKeptLeases() bool {
+	if x != nil {
+		return x.KeptLeases
+	}
+	return false
+}
+
+func (x *Provenance) GetLastRewind() string {
+	if x != nil {
+		return x.LastRewind
+	}
+	return ""
 }
 
 type Ending struct {
@@ -9111,14 +9143,16 @@ const file_command_proto_rawDesc = "" +
 	"\arestore\x18\x01 \x01(\tR\arestore\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04part\x18\x03 \x01(\x04R\x04part\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\x9f\x01\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xc0\x01\n" +
 	"\rCommitRestore\x12\x18\n" +
 	"\arestore\x18\x01 \x01(\tR\arestore\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05parts\x18\x03 \x01(\x04R\x05parts\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05drill\x18\x05 \x01(\bR\x05drill\x12\x1a\n" +
-	"\bprevious\x18\x06 \x01(\tR\bprevious\"(\n" +
+	"\bprevious\x18\x06 \x01(\tR\bprevious\x12\x1f\n" +
+	"\vkeep_leases\x18\a \x01(\bR\n" +
+	"keepLeases\"(\n" +
 	"\fExtendLeases\x12\x18\n" +
 	"\arestore\x18\x01 \x01(\tR\arestore\",\n" +
 	"\x0fResumeReconcile\x12\x19\n" +
@@ -9533,7 +9567,7 @@ const file_command_proto_rawDesc = "" +
 	"\x05since\x18\x03 \x01(\x03R\x05since\x12\x1a\n" +
 	"\bfinished\x18\x04 \x01(\x03R\bfinished\x12\x14\n" +
 	"\x05total\x18\x05 \x01(\x03R\x05total\x12\x14\n" +
-	"\x05clear\x18\x06 \x01(\x04R\x05clear\"\xd4\x02\n" +
+	"\x05clear\x18\x06 \x01(\x04R\x05clear\"\xf5\x02\n" +
 	"\vRestoreHold\x12\x18\n" +
 	"\arestore\x18\x01 \x01(\tR\arestore\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
@@ -9543,19 +9577,26 @@ const file_command_proto_rawDesc = "" +
 	"\acluster\x18\x06 \x01(\tR\acluster\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\tR\bprevious\x12A\n" +
 	"\x0esource_members\x18\b \x03(\v2\x1a.leasehold.command.PutNodeR\rsourceMembers\x12:\n" +
-	"\textension\x18\t \x01(\v2\x1c.leasehold.command.ExtensionR\textension\"g\n" +
+	"\textension\x18\t \x01(\v2\x1c.leasehold.command.ExtensionR\textension\x12\x1f\n" +
+	"\vleases_kept\x18\n" +
+	" \x01(\bR\n" +
+	"leasesKept\"g\n" +
 	"\tExtension\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\x03R\x04done\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x1c\n" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04next\x18\x04 \x01(\tR\x04next\"\xc5\x01\n" +
+	"\x04next\x18\x04 \x01(\tR\x04next\"\x87\x02\n" +
 	"\n" +
 	"Provenance\x12\x14\n" +
 	"\x05drill\x18\x01 \x01(\bR\x05drill\x12\"\n" +
 	"\funreconciled\x18\x02 \x01(\bR\funreconciled\x12/\n" +
 	"\x13unreconciled_mounts\x18\x03 \x03(\tR\x12unreconciledMounts\x12)\n" +
 	"\x10forgotten_mounts\x18\x04 \x03(\tR\x0fforgottenMounts\x12!\n" +
-	"\fforgotten_at\x18\x05 \x01(\x04R\vforgottenAt\"\xef\x02\n" +
+	"\fforgotten_at\x18\x05 \x01(\x04R\vforgottenAt\x12\x1f\n" +
+	"\vkept_leases\x18\x06 \x01(\bR\n" +
+	"keptLeases\x12\x1f\n" +
+	"\vlast_rewind\x18\a \x01(\tR\n" +
+	"lastRewind\"\xef\x02\n" +
 	"\x06Ending\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x14\n" +

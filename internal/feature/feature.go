@@ -115,10 +115,6 @@ const (
 	STSRegions       = 16 // the aws engine has sts_region, which an older leader would ignore, and drop when it rotates the key
 	StillValid       = 16 // a lease whose credential cannot be ended stays listed until it expires
 	RepeatedSearches = 16 // a repeated revocation by search continues its job
-	RoleCreation     = 16 // a role or user keeps when it was created, which an older leader would ignore at a renewal, and drop at a write
-	DemandedTLS      = 16 // a connection may use TLS that its URL does not ask for, so an older leader would send its passwords in clear
-	HashedPasswords  = 16 // a connection may ask for plain passwords, or keep that it has fallen back to them
-	STSRegions       = 16 // the aws engine has sts_region, which an older leader would ignore, and drop when it rotates the key
-	StillValid       = 16 // a lease whose credential cannot be ended stays listed until it expires
 	SteadyRates      = 16 // a lease that has missed its turn in a job with a rate gets a new one, so that the job does not catch up
+	KeptLeases       = 16 // a restore of the cluster's own snapshot keeps the leases and tokens of the running state
 )

@@ -15,3 +15,12 @@ func (s *Source) Endpoint() Endpoint { return Endpoint{s.MountID, s.Connection} 
 func (e Endpoint) Compare(other Endpoint) int {
 	return cmp.Or(cmp.Compare(e.MountID, other.MountID), cmp.Compare(e.Connection, other.Connection))
 }
+
+// SettingsKeys returns the keys under which a mount's store may have the settings that reach the endpoint. An engine that does not tell its
+// targets apart has one connection, under a key that Vault's API has fixed.
+func (e Endpoint) SettingsKeys() []string {
+	if e.Connection != "" {
+		return []string{e.Connection}
+	}
+	return []string{"config", "config/connection", "config/root"}
+}

@@ -65,6 +65,7 @@ const (
 	CauseNamespace    Cause = "namespace-deleted"
 	CauseUnwrapped    Cause = "unwrapped"
 	CauseLockBroken   Cause = "lock-broken"
+	CauseRestored     Cause = "restored" // it was newer than a snapshot that was restored
 )
 
 // Unfinished reports whether the cause ends an issuance, whose credential may never have been created.

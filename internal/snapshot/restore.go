@@ -16,6 +16,9 @@ type Restore struct {
 	Reason   string // why the state is replaced, for operators to read
 	Drill    bool   // the cluster never calls a target again
 	Previous string // where the replaced state was saved, for operators; empty if it was not saved
+
+	// KeepLeases means that leases and tokens stay as they are, except that those which are newer than the snapshot end.
+	KeepLeases bool
 }
 
 // SavePrevious saves the state that a restore is about to replace as a new file in dir, and returns its path. The name

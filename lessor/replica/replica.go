@@ -237,6 +237,12 @@ func (r *Replica) Lineage() (lineage string) {
 	return lineage
 }
 
+// LeaseLineage is like Lineage, but ignores restores that have kept the leases.
+func (r *Replica) LeaseLineage() (lineage string) {
+	r.Read(func(v *fsm.View) { lineage = v.LastRewind() + "/" + v.Identity().Recovery })
+	return lineage
+}
+
 // ShortClusterID returns the part of the cluster's ID that external names contain, so that several clusters can share one
 // target.
 func (r *Replica) ShortClusterID() string {

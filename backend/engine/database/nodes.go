@@ -31,7 +31,7 @@ const (
 type repairable struct {
 	// Hash is the hash of the password.
 	Hash string `json:"hash"`
-	// Lineage is the cluster's lineage when the password was set (see backend.Request.Lineage).
+	// Lineage is the cluster's lineage when the password was set (see backend.Request.LeaseLineage).
 	Lineage string `json:"lineage"`
 	// Replaced means that the issuance was repeated, so the user may have had another password before.
 	Replaced bool `json:"replaced,omitempty"`
@@ -203,8 +203,8 @@ func (c *comparison) goal() *dialect.Goal {
 	// Each lease takes its user out of unclaimed, so the users that remain are orphans.
 	unclaimed := c.listing.Names()
 
-	// A lease from before a restore may have been revoked since, so its user is put back only after an operator has asked for that.
-	lineage := c.Lineage()
+	// A lease from before a rewind may have been revoked since, so its user is put back only after an operator has asked for that.
+	lineage := c.LeaseLineage()
 	repairsOlderLeases := option[string](c.pool.conn, repairedKey) == lineage
 
 	for le := range c.Leases {
@@ -330,7 +330,7 @@ func (b *Backend) repair(ctx context.Context, req *backend.Request, name string)
 		}
 
 		// The consent is for this lineage only, so the next restore needs a new one.
-		setOption(c, repairedKey, req.Lineage())
+		setOption(c, repairedKey, req.LeaseLineage())
 		return nil
 	})
 }

@@ -92,7 +92,7 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, data *leaseDat
 
 	// The password is never stored, but its hash is enough to create the user again at a Redis node that loses it.
 	if p.nodes != nil {
-		data.Repair = &repairable{Hash: p.nodes.Hash(password), Lineage: in.Request.Lineage(), Replaced: in.Living || in.Repeated}
+		data.Repair = &repairable{Hash: p.nodes.Hash(password), Lineage: in.Request.LeaseLineage(), Replaced: in.Living || in.Repeated}
 	}
 
 	// The drop will need these to narrow down which sessions can be the login's.

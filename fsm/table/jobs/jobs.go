@@ -204,8 +204,10 @@ func (t *Table) WaitFor(j *lease.Job, successor uint64) {
 func (t *Table) Freeze() table.Frozen { return table.Freeze(t.byID, jobRecord) }
 
 // Load stores a job from a snapshot.
-func (t *Table) Load(m *command.Job) {
-	j := jobFromRecord(m)
+func (t *Table) Load(m *command.Job) { t.LoadJob(jobFromRecord(m)) }
+
+// LoadJob is like Load, for a job that is decoded already.
+func (t *Table) LoadJob(j *lease.Job) {
 	t.index(j)
 	for _, successor := range j.Successors {
 		t.waiting[successor] = append(t.waiting[successor], j.ID)

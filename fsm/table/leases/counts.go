@@ -130,6 +130,15 @@ func (t *Table) EndpointCounts(e lease.Endpoint) lease.Tally {
 	return tallyOf(t.counts.connections[e.MountID], e.Connection)
 }
 
+// EachEndpoint calls fn, in no particular order, with each endpoint at which leases have credentials, and their number.
+func (t *Table) EachEndpoint(fn func(e lease.Endpoint, leases int)) {
+	for mountID, ofMount := range t.counts.connections {
+		for connection, n := range ofMount {
+			fn(lease.Endpoint{MountID: mountID, Connection: connection}, n.Total())
+		}
+	}
+}
+
 // StillValid returns how many of the ended leases of an endpoint have credentials that only expire.
 func (t *Table) StillValid(e lease.Endpoint) int { return t.counts.stillValid[e] }
 

@@ -51,6 +51,16 @@ func (t *Table) Load(record []byte) error {
 	return t.settle(MaxBatches)
 }
 
+// LoadLease takes a lease that is decoded already, and may change it. A table gets its leases either by Load or by LoadLease, in the same
+// order.
+func (t *Table) LoadLease(l *lease.Lease) {
+	var address netip.Addr
+	if l.Address != nil {
+		address = *l.Address
+	}
+	t.store(l, address)
+}
+
 // decode starts a goroutine that decodes the batch that was collected, if there is one.
 func (l *loader) decode() {
 	if b := l.collecting; b != nil {
