@@ -17,11 +17,16 @@ type RestoreOptions struct {
 
 	// Drill makes the cluster a copy of another one that never calls a target. This cannot be undone. Drill implies Force.
 	Drill bool
+
+	// Rewind takes leases and tokens back to the snapshot too, so that those which were revoked since are valid again. Force does not imply
+	// it.
+	Rewind bool
 }
 
-// Restore replaces the cluster's state with a snapshot. The restored state is on hold: nothing is destroyed until Release. The warnings
-// say, among other things, where the state from before was saved. The request is not retried, and goes to another node only if nothing has
-// been read from the reader yet. Config.Timeout does not apply, but Config.AttemptTimeout does.
+// Restore replaces the cluster's state with a snapshot. The restored state is on hold: nothing is destroyed until Release. If the
+// snapshot is the cluster's own, leases and tokens keep their renewals and revocations, and those that are newer than the snapshot end. The
+// warnings say whether that was so, and where the state from before was saved. The request is not retried, and goes to another node only if
+// nothing has been read from the reader yet. Config.Timeout does not apply, but Config.AttemptTimeout does.
 func (c *Client) Restore(ctx context.Context, from io.Reader, o RestoreOptions) (warnings []string, err error) {
 	path := "sys/storage/raft/snapshot"
 	switch {
@@ -30,7 +35,13 @@ func (c *Client) Restore(ctx context.Context, from io.Reader, o RestoreOptions) 
 	case o.Force:
 		path += "-force"
 	}
-	return c.sendSnapshot(ctx, path, nil, from)
+
+	// A drill always rewinds.
+	var query url.Values
+	if o.Rewind && !o.Drill {
+		query = url.Values{"rewind": {"true"}}
+	}
+	return c.sendSnapshot(ctx, path, query, from)
 }
 
 // Recovery allows one empty cluster to restore one snapshot. "leasehold operator raft snapshot recover" creates it with the seal key.
@@ -90,7 +101,8 @@ func (c *Client) PreviewRelease(ctx context.Context) (*Envelope[ReleasePreview],
 }
 
 // ExtendLeases extends the leases of a held state to make up for the time since its snapshot, within their maximum TTLs. Repeating it adds
-// only the time that has passed since. restore is the ID of the restore; "" means the current one.
+// only the time that has passed since. After a restore that has kept the leases, it extends none. restore is the ID of the restore; ""
+// means the current one.
 func (c *Client) ExtendLeases(ctx context.Context, restore string) (*Envelope[LeaseExtension], error) {
 	return call[LeaseExtension](ctx, c, request{method: http.MethodPost, path: "sys/storage/raft/hold/extend",
 		body: map[string]string{"restore": restore}})

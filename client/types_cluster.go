@@ -246,6 +246,9 @@ type Hold struct {
 
 	// FormerCluster is the ID of the cluster that the snapshot replaced, if the snapshot came from another one.
 	FormerCluster string `json:"former_cluster_id,omitempty"`
+
+	// LeasesKept means that the restore has kept the cluster's leases and tokens, so that ExtendLeases has nothing to make up for.
+	LeasesKept bool `json:"leases_kept,omitempty"`
 }
 
 // HoldStatus says whether the cluster is on hold.

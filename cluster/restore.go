@@ -197,7 +197,7 @@ func (r *restore) finish(ctx context.Context) {
 	running.Go(func() { p.run(ctx) })
 
 	_, err := p.propose(ctx, &command.CommitRestore{Restore: order.id, Epoch: order.term, Parts: order.parts,
-		Reason: order.plan.Reason, Drill: order.plan.Drill, Previous: order.plan.Previous})
+		Reason: order.plan.Reason, Drill: order.plan.Drill, Previous: order.plan.Previous, KeepLeases: order.plan.KeepLeases})
 
 	cancel()
 	running.Wait()
@@ -206,7 +206,7 @@ func (r *restore) finish(ctx context.Context) {
 	switch {
 	case err == nil:
 		r.log.Warn("a snapshot was restored: nothing is destroyed until the hold is released", "restore", order.id,
-			"reason", order.plan.Reason, "drill", r.state.IsDrill())
+			"reason", order.plan.Reason, "drill", r.state.IsDrill(), "leases_kept", order.plan.KeepLeases)
 	case lease.CodeOf(err) == lease.Uncertain:
 		r.log.Error("the snapshot may have been restored: it was if the cluster has a hold with this ID", "restore", order.id, "err", err)
 	default:

@@ -184,7 +184,7 @@ func TestAReleaseWaitsForTheOldClusterAndCanExtend(t *testing.T) {
 		return at
 	}
 	before := expiry()
-	next.says(0, `(?s)destroyed: 0\..*extended: 1\..*Success`, snapshotCommand+"release -force -extend")
+	next.says(0, `(?s)destroyed: 0\..*extended: 1\..*Success`, snapshotCommand+"release -force")
 	if after := expiry(); !after.After(before) {
 		t.Errorf("the lease ends at %v, and did at %v", after, before)
 	}

@@ -36,7 +36,7 @@ func describeHold(h *fsm.RestoreHold) *client.Hold {
 		return nil
 	}
 	return &client.Hold{Reason: h.Reason, Since: h.Since.Std().UTC(), Restore: h.Restore, SnapshotIndex: h.SnapshotIndex,
-		SnapshotTime: h.SnapshotNow.Std().UTC(), FormerCluster: h.Cluster}
+		SnapshotTime: h.SnapshotNow.Std().UTC(), FormerCluster: h.Cluster, LeasesKept: h.LeasesKept}
 }
 
 // read serves sys/storage/raft/hold.

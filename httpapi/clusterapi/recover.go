@@ -46,7 +46,7 @@ func (h *snapshotHandlers) recoverSnapshot(c route.Call) (route.Response, error)
 
 	h.log.Warn("a holder of the seal key recovers a snapshot", "request_id", c.ID(), "from", c.Addr(), "sha256", recovery.Snapshot,
 		"audit_file", recovery.AuditFile)
-	warnings, err := h.restore(c, kind, recovery)
+	warnings, err := h.restore(c, restoreRequest{kind: kind, recovery: recovery})
 	return restoreResponse(c, warnings, err)
 }
 

@@ -27,13 +27,26 @@ const (
 	restoreDrill                     // a snapshot of another cluster, restored as a drill
 )
 
+// restoreRequest is what a caller asks of a restore.
+type restoreRequest struct {
+	kind     restoreKind
+	rewind   bool           // leases and tokens go back to the snapshot even if they could be kept
+	recovery *seal.Recovery // nil for a caller with a token
+}
+
 // previousKept is how many states from before restores a node keeps when it prunes them: see tidyPrevious.
 const previousKept = 2
 
 // restoreAs returns the handler of a restore. Its response says one of three things: done, not done, or how to find out.
 func (h *snapshotHandlers) restoreAs(kind restoreKind) func(route.Call) (route.Response, error) {
 	return func(c route.Call) (route.Response, error) {
-		warnings, err := h.restore(c, kind, nil)
+		in := c.Reader()
+		rewind := kind != restoreDrill && in.Bool("rewind", false)
+		if err := in.Err(); err != nil {
+			return restoreResponse(c, nil, err)
+		}
+
+		warnings, err := h.restore(c, restoreRequest{kind: kind, rewind: rewind})
 		return restoreResponse(c, warnings, err)
 	}
 }
@@ -103,8 +116,9 @@ func (h *snapshotHandlers) decrypted(body *bufio.Reader) (io.Reader, error) {
 }
 
 // restore replaces the cluster's state with the snapshot in the body. It reads and verifies the whole snapshot before it changes anything
-// (T11). recovery is nil for a caller with a token.
-func (h *snapshotHandlers) restore(c route.Call, kind restoreKind, recovery *seal.Recovery) (warnings []string, err error) {
+// (T11).
+func (h *snapshotHandlers) restore(c route.Call, req restoreRequest) (warnings []string, err error) {
+	kind, recovery := req.kind, req.recovery
 	archive, err := h.receive(c, recovery)
 	if err != nil {
 		return nil, err
@@ -121,6 +135,12 @@ func (h *snapshotHandlers) restore(c route.Call, kind restoreKind, recovery *sea
 	if warnings, err = h.check(c.Context(), archive, kind, recovery); err != nil {
 		return nil, err
 	}
+	whyRewinds, err := h.whyRewinds(archive, req)
+	if err != nil {
+		return nil, err
+	}
+	warnings = append(warnings, describeRestore(whyRewinds)...)
+
 	if recovery != nil {
 		if err := h.initializeEmpty(c.Context()); err != nil {
 			return nil, err
@@ -129,6 +149,7 @@ func (h *snapshotHandlers) restore(c route.Call, kind restoreKind, recovery *sea
 
 	plan := snapshot.Restore{
 		Reason: "restored from the snapshot of " + archive.Manifest.Created.Format(time.RFC3339), Drill: kind == restoreDrill,
+		KeepLeases: whyRewinds == "",
 	}
 
 	// The present state is saved first, so that the restore can be undone. Which saved states are kept depends on the outcome.
@@ -149,7 +170,8 @@ func (h *snapshotHandlers) restore(c route.Call, kind restoreKind, recovery *sea
 
 	h.log.Warn("a snapshot is about to be restored", "request_id", c.ID(),
 		"cluster_id", archive.Manifest.ClusterID, "index", archive.Meta.Index,
-		"created", archive.Manifest.Created, "force", kind == restoreForced, "drill", plan.Drill, "previous", plan.Previous)
+		"created", archive.Manifest.Created, "force", kind == restoreForced, "drill", plan.Drill, "previous", plan.Previous,
+		"leases_kept", plan.KeepLeases)
 
 	foreign := archive.Manifest.ClusterID != clusterIn(h.state).ID
 
@@ -164,6 +186,9 @@ func (h *snapshotHandlers) restore(c route.Call, kind restoreKind, recovery *sea
 		if foreign && v.FeatureLevel() < feature.Drills {
 			warnings = append(warnings, "a member of this cluster runs an earlier release, so nothing checks whether the cluster "+
 				"that the snapshot came from still runs: stop it before you release the hold, or its credentials are destroyed")
+		}
+		if own := c.Token(); own != nil && !v.TokenAlive(v.Token(own.Hash), v.Now()) {
+			warnings = append(warnings, tokenEnded)
 		}
 	})
 	return warnings, nil

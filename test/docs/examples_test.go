@@ -85,7 +85,7 @@ echo 'path "slots/*" { capabilities = ["read"] }' | leasehold policy write -ns=o
 		after: "leasehold policy read -ns=new moved"},
 	{page: "operate/backup.md", block: "snapshot save"},
 	{page: "operate/backup.md", block: "snapshot restore backup.snap", prints: `Held`},
-	{page: "operate/backup.md", block: "release -extend", prints: `Released the hold`,
+	{page: "operate/backup.md", block: "snapshot release", prints: `Released the hold`,
 		before: "leasehold operator raft snapshot save held.snap; leasehold operator raft snapshot restore held.snap"},
 	{page: "operate/namespaces.md", block: "-rate logins"},
 	{page: "engines/password-policies.md", block: "strict/generate", prints: `password +\S{24}\n`},

@@ -243,7 +243,7 @@ func (d *deployment) loseMajority() {
 	d.sh("eventually eval '! leasehold status'")
 	d.on("n1", d.block(majorityPage, "raft recover -config"))
 	d.sh("eventually voters 1")
-	d.follow(majorityPage, "release -extend")
+	d.follow(majorityPage, "snapshot release")
 
 	d.members = []string{"n1"}
 	for _, node := range []string{"n4", "n2"} {
@@ -279,7 +279,7 @@ eventually eval '(($(leasehold operator diagnose -format=json | jq -r .backup.ti
 	d.addUploads()
 	d.follow(deployPage, "dpkg -i")
 	d.follow(sitePage, "recover -seal-key-file", " backups", backups+" >root.out")
-	d.follow(sitePage, "release -extend", "export VAULT_TOKEN=…", readRootToken)
+	d.follow(sitePage, "snapshot release", "export VAULT_TOKEN=…", readRootToken)
 
 	reconcile, _, _ := strings.Cut(d.block(sitePage, "lease reconcile -fix"), "#")
 	d.sh("logs_in orphan; PATIENCE=180 eventually eval '%s; dropped orphan'", reconcile)

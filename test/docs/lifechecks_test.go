@@ -138,7 +138,7 @@ func (l *life) loseEverything(next *site) {
 	l.startBalancer()
 	l.sh("%s", l.block("site-loss.md", "recover -seal-key-file", " backups",
 		" -config="+l.safe+"/offsite.hcl -audit-file=$SITE/audit.log "+uploads+" >root.out"))
-	l.sh("%s", l.block("site-loss.md", "release -extend", "export VAULT_TOKEN=…", readRootToken))
+	l.sh("%s", l.block("site-loss.md", "snapshot release", "export VAULT_TOKEN=…", readRootToken))
 	l.awaitMembers()
 	l.sh(`test "$(leasehold kv get -field=password vault/db)" = hunter2; eventually leasehold operator diagnose`)
 	l.load.checkRecovered(l.connect(l.load.token), issued, backup.Time)

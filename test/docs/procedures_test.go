@@ -97,7 +97,7 @@ mkdir -p n4/etc; cp -r cluster/n4 n4/etc/leasehold; on n4 systemctl start leaseh
 		before: `export MY_DATA=$SITE/n1/var/lib/leasehold MY_LEASE=$(leasehold write -format=json slots/outage ttl=30s | jq -r .lease_id)
 leasehold lease lookup $MY_LEASE; for n in n2 n4 n5; do on $n die; done; eventually eval '! leasehold status'`,
 		after: `eventually voters 1; eventually eval 'leasehold read -format=json sys/storage/raft/hold/preview | grep slots/'`},
-	{page: "operate/lost-majority.md", block: "release -extend", prints: `Held +recovered from a lost majority`,
+	{page: "operate/lost-majority.md", block: "snapshot release", prints: `Held +recovered from a lost majority`,
 		after: "leasehold lease renew $MY_LEASE"},
 	{page: "operate/lost-majority.md", block: "peers.json", on: []string{"n1"}, with: []string{"10.0.0.1", "$HOST", "<<'END'", "<<END"},
 		before: "on n1 systemctl stop leasehold",
@@ -108,7 +108,7 @@ leasehold lease lookup $MY_LEASE; for n in n2 n4 n5; do on $n die; done; eventua
 		before: "on n1 systemctl stop leasehold",
 		after: `on n1 systemctl start leasehold; eventually voters 1; test ! -e n1/var/lib/leasehold/raft/peers.json
 test "$(leasehold kv get -field=password vault/db)" = hunter2`},
-	{page: "operate/backup.md", block: "release -extend",
+	{page: "operate/backup.md", block: "snapshot release",
 		before: "leasehold operator raft snapshot save held.snap; leasehold operator raft snapshot restore held.snap"},
 
 	// The first restore replaces the token of the new cluster.
@@ -129,7 +129,7 @@ var recoverSite = []step{
 	{page: "operate/deploy.md", block: "dpkg -i", with: []string{"cluster/", "new/"}},
 	{page: "operate/site-loss.md", block: "recover -seal-key-file", with: []string{" backups", " backups 2>&1 | tee -a root.out"},
 		refusals: []string{"this cluster holds data"}},
-	{page: "operate/site-loss.md", block: "release -extend",
+	{page: "operate/site-loss.md", block: "snapshot release",
 		with:  []string{"VAULT_TOKEN=…", `VAULT_TOKEN=$(awk '/Root Token/ {print $NF}' root.out)`},
 		after: `test "$(leasehold kv get -field=password vault/db)" = hunter2; eventually leasehold operator diagnose`},
 }

@@ -87,7 +87,7 @@ func (r *raftRecovery) run(ctx context.Context, members []string) error {
 		next = "Run the same command on each of them, and restart them"
 	}
 	fmt.Fprintf(r.out.Stderr, "\n%s within an hour.\nIf \"leasehold status\" does not show the hold then, the node's log says why. "+
-		"To end the hold:\n  leasehold operator raft snapshot release -extend\n", next)
+		"To end the hold:\n  leasehold operator raft snapshot release\n", next)
 	return nil
 }
 

@@ -26,26 +26,34 @@ func snapshotReleaseCommand(conn *kit.Connection, out *kit.Output, confirm kit.C
 	cmd := &cobra.Command{
 		Use:   "release",
 		Short: "Release the hold that follows a restore",
-		Long: `Releases the hold that follows a restore: from now on, the credentials of expired leases are
-destroyed. The command first shows how many leases are affected. -extend adds the time since the
-snapshot to each lease, so that holders can still renew. It also releases the hold that follows
-"operator raft recover", where -extend gives each lease as much time as a renewal would.
+		Long: `Releases the hold that follows a restore: from now on, the credentials of ended leases are
+destroyed. The command first shows how many leases are affected.
+
+If the restore has rewound the leases, they first get back the time since the snapshot, so that
+holders can still renew. After "operator raft recover", each gets as much time as a renewal would
+give. -extend=false skips that. Leases that a restore has kept are never extended.
 
 After a restore from another cluster, the release is refused while a member of that cluster still
 responds, or accepts connections and hangs. "leasehold status" shows whether there is a hold.`,
 		Example: `  leasehold operator raft snapshot release
-  leasehold operator raft snapshot release -extend`,
+  leasehold operator raft snapshot release -extend=false`,
 	}
 
-	cmd.Flags().BoolVar(&r.extend, "extend", false, "first extend all leases by the time since the snapshot, within their maximum TTLs")
+	cmd.Flags().BoolVar(&r.extend, "extend", true, "first give leases the time that they have lost, within their maximum TTLs")
 	cmd.Flags().BoolVar(&r.force, "force", false, "release even if the cluster that the snapshot came from still responds")
 	kit.YesFlag(cmd, &r.yes)
 
-	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error { return r.run(cmd.Context(), c.WithWrapTTL(0)) })
+	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
+		// A dry run shows only the first request. That is the release, unless the user has asked for the extension.
+		if conn.IsDryRun() && !cmd.Flags().Changed("extend") {
+			r.extend = false
+		}
+		return r.run(cmd.Context(), c.WithWrapTTL(0))
+	})
 	return cmd
 }
 
-// run shows what the release will do, extends the leases if -extend says so, and releases the hold.
+// run shows what the release will do, extends the leases if they have lost time, and releases the hold.
 func (r *release) run(ctx context.Context, c *client.Client) error {
 	// The extension and the release name the restore of the preview, if there was one, so that they cannot affect a later restore.
 	options := client.ReleaseOptions{Force: r.force}
@@ -57,11 +65,9 @@ func (r *release) run(ctx context.Context, c *client.Client) error {
 	}
 
 	if r.extend {
-		extended, err := c.ExtendLeases(ctx, options.Restore)
-		if err != nil {
-			return &kit.Failure{Doing: "extending the leases", Err: err, Outcome: "The hold was not released."}
+		if err := r.extendLeases(ctx, c, options.Restore); err != nil {
+			return err
 		}
-		fmt.Fprintf(r.out.Stderr, "Leases extended: %s.\n", kit.Thousands(extended.Data.Leases))
 	}
 
 	c, result := r.out.WatchOutcome(c)
@@ -75,6 +81,23 @@ func (r *release) run(ctx context.Context, c *client.Client) error {
 	}
 	result.Report(done, "Nothing was released: there is no hold.")
 	return nil
+}
+
+// extendLeases extends the leases, and says how many. restore is "" if no preview was available.
+func (r *release) extendLeases(ctx context.Context, c *client.Client, restore string) error {
+	extended, err := c.ExtendLeases(ctx, restore)
+	switch code := client.CodeOf(err); {
+	case err == nil:
+		fmt.Fprintf(r.out.Stderr, "Leases extended: %s.\n", kit.Thousands(extended.Data.Leases))
+		return nil
+
+	// There is no hold, which the release is about to report.
+	case code == client.Conflict && restore == "":
+		return nil
+	}
+
+	return &kit.Failure{Doing: "extending the leases", Err: err,
+		Outcome: "The hold was not released. With -extend=false it is, and leases end at the times that the snapshot has."}
 }
 
 // announce says what the release will do, and asks at a terminal. It returns the ID of the restore that it has described, or "" if no
@@ -99,6 +122,7 @@ func (r *release) announce(ctx context.Context, c *client.Client) (restore strin
 
 	default:
 		restore, about, r.drill = found.Data.Hold.Restore, r.describe(&found.Data), found.Data.Drill
+		r.extend = r.extend && !found.Data.Hold.LeasesKept
 	}
 
 	// confirm shows the description only if it asks. If it does not, as in a script, the description is printed here.
@@ -117,8 +141,8 @@ func (r *release) announce(ctx context.Context, c *client.Client) (restore strin
 // describe returns a text about the leases that the release ends, by mount and in total, without a full stop at the end.
 func (r *release) describe(p *client.ReleasePreview) string {
 	var lines []string
-	// ending counts the leases that end, destroyed those of them whose credentials are destroyed at a target, and spared those that -extend
-	// would save. With -extend, spared is 0.
+	// ending counts the leases that end, destroyed those of them whose credentials are destroyed at a target, and spared those that an
+	// extension would save. If there is one, spared is 0.
 	var ending, destroyed, spared int
 	for _, m := range p.Mounts {
 		n := m.Leases
@@ -153,7 +177,7 @@ func (r *release) describe(p *client.ReleasePreview) string {
 		sum += ", since this is a drill"
 	}
 	if spared > 0 {
-		sum += fmt.Sprintf(". With -extend, %s of the leases would stay", kit.Thousands(spared))
+		sum += fmt.Sprintf(". Without -extend=false, %s of the leases would stay", kit.Thousands(spared))
 	}
 	return strings.Join(append(lines, sum), "\n")
 }

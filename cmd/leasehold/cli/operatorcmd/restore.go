@@ -30,19 +30,29 @@ Nothing changes unless the snapshot is complete, authentic and from this cluster
 accepts one from another cluster that had the same seal key. The leader first saves the current
 state in its data directory.
 
-The restored state is held: expired leases cannot be used, but nothing is destroyed, because
-renewals after the snapshot are unknown. Check the leases, then run "snapshot release".
+Policies, roles, secret IDs and passwords go back to the snapshot. Leases and tokens do not: what
+has ended stays ended, renewals count, and what was issued since the snapshot ends. If that includes
+your token, log in again, or run "operator generate-root".
+
+-rewind takes leases and tokens back too, so revoked tokens work again. Use it to undo a mass
+revocation or a restore. A snapshot of other members, or from before a recovery or a rewind, is
+always restored that way.
+
+The restored state is held: ended leases cannot be used, but nothing is destroyed until you run
+"snapshot release".
 
 To try a backup, restore it with -drill on a new cluster. That cluster never calls a target again,
 so it cannot harm the credentials of the cluster that still runs.
 
 ` + backupHelp,
 		Example: `  leasehold operator raft snapshot restore backup.snap
+  leasehold operator raft snapshot restore -rewind backup.snap
   leasehold operator raft snapshot restore -force backup.snap
   leasehold operator raft snapshot restore -drill backup.snap`,
 	}
 
 	cmd.Flags().BoolVar(&options.Force, "force", false, "accept a snapshot of another cluster that had the same seal key")
+	cmd.Flags().BoolVar(&options.Rewind, "rewind", false, "also undo the revocations and renewals since the snapshot")
 	cmd.Flags().BoolVar(&options.Drill, "drill", false, "make this cluster a trial copy that never calls a target; cannot be undone")
 	kit.YesFlag(cmd, &yes)
 	flags := newBackupFlags(cmd, machine)
@@ -75,9 +85,12 @@ so it cannot harm the credentials of the cluster that still runs.
 			asked = true
 			return describeSnapshot(at, file) + revocation.LeasesBelow(ctx, c, "", "in the cluster now")
 		}
-		question := "Replace them, and everything else, with the snapshot's contents?"
-		if options.Drill {
+		question := "Go back to the snapshot, without those that were issued since?"
+		switch {
+		case options.Drill:
 			question = "Replace them, and everything else, and permanently make this cluster a drill?"
+		case options.Rewind:
+			question = "Replace them, and everything else, with the snapshot's contents?"
 		}
 
 		// Nothing is asked if the snapshot comes from standard input.

@@ -19,7 +19,8 @@ export async function load(id, signal) {
 const causes = {
   expired: "it expired", revoked: "it was revoked", "revoke-prefix": "its prefix was revoked", "revoke-force": "it was revoked by force", "token-revoked": "its token was revoked",
   "revoke-search": "it matched a revocation", "token-expired": "its token ended", "token-spent": "its token was used up", "mount-disabled": "its engine was disabled", "mount-moved": "its engine was moved", tidy: "its token was gone",
-  "namespace-deleted": "its namespace was deleted", unwrapped: "it was unwrapped", "lock-broken": "its lock was broken", abandoned: "its issuance was not completed", orphan: "nobody had it",
+  "namespace-deleted": "its namespace was deleted", unwrapped: "it was unwrapped", "lock-broken": "its lock was broken", abandoned: "its issuance was not completed",
+  restored: "an older snapshot was restored", orphan: "nobody had it",
 };
 
 // why says in words why a lease ended.

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+func TestARestoreDoesNotRewindTheLeases(t *testing.T) {
+	t.Parallel()
+	keys := filepath.Join(t.TempDir(), "seal.key")
+	if err := os.WriteFile(keys, []byte(key(7)+"\n"+key(8)+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	second, err := seal.ParseStaticKey(key(8))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := newSite(t, "-seal-key-file="+keys)
+	calls := s.withTarget()
+	leaked := s.says(0, `\S+`, "token create -field=token -ttl=8h")[0]
+	renewed := s.says(0, `\S+`, "write -field=lease_id hooks/creds/ci ttl=1h")[0]
+	backup := s.backUp()
+
+	// The newer credential is sealed with a data key that the snapshot lacks.
+	s.says(0, "", "token revoke "+leaked)
+	s.says(0, "", "lease renew -increment=2h "+renewed)
+	expiry := s.says(0, `\S+`, "lease lookup -field=expire_time "+renewed)[0]
+	s.says(0, "", "operator seal-key use "+second.ID())
+	newer := s.says(0, `\S+`, "write -field=lease_id hooks/creds/ci ttl=1h")[0]
+	operator := s.says(0, `\S+`, "token create -field=token -ttl=8h")[0]
+	before := calls.Load()
+
+	s.says(0, `(?s)keep their revocations.*secret IDs and passwords.*Your token has ended.*generate-root`,
+		snapshotCommand+"restore -force -token="+operator+" "+backup)
+	s.says(2, "", "token lookup "+leaked)
+	s.says(0, `(?s)hooks/: 1, destroyed at the target.*destroyed: 1\.\nSuccess`, snapshotCommand+"release")
+	s.says(0, "", "lease revoke -sync "+newer)
+
+	if got := calls.Load() - before; got != 1 {
+		t.Errorf("the target had %d calls since the restore, want the revocation of the newer credential", got)
+	}
+	if got := s.says(0, `\S+`, "lease lookup -field=expire_time "+renewed)[0]; got != expiry {
+		t.Errorf("the renewed lease ends at %s, want %s", got, expiry)
+	}
+
+	// A rewind brings the token back, and makes a rewind of every later restore of this snapshot.
+	s.says(0, "rewound to the snapshot, because a rewind was requested", snapshotCommand+"restore -rewind "+backup)
+	s.says(0, "", "token lookup "+leaked)
+	s.says(0, `Leases extended: 2\.`, snapshotCommand+"release")
+	s.says(0, "because an earlier restore has rewound", snapshotCommand+"restore "+backup)
+	s.says(0, `destroyed: 0\.\nSuccess`, snapshotCommand+"release -extend=false")
+}
+
+func TestARestoreThatWouldStrandCredentialsIsRefused(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	backup := s.backUp()
+	s.withTarget()
+	s.says(0, "", "write hooks/creds/ci ttl=1h")
+
+	s.says(2, `(?s)lacks the mount hooks/ \(leases: 1\).*-rewind.*Nothing was restored`, snapshotCommand+"restore -force "+backup)
+
+	s.says(0, "", "lease revoke -sync -prefix hooks/")
+	s.says(0, "keep their revocations", snapshotCommand+"restore "+backup)
+}
