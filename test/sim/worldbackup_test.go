@@ -21,6 +21,7 @@ const (
 var backupOperations = []operation{
 	{name: saveSnapshot, times: 4, share: 50, run: (*actor).save},
 	{name: "restore", times: 3, share: 70, needs: saveSnapshot, run: (*actor).restoreAndRelease},
+	{name: "restore after revocations", times: 1, share: 25, run: onMount((*actor).restoreAfterRevocations)},
 	{name: "try a copy", times: 1, share: 30, run: (*actor).tryCopy},
 	{name: undoChanges, times: 1, share: 25, run: onMount((*actor).undoChanges)},
 }
@@ -70,6 +71,38 @@ func (a *actor) undoChanges(m *mount) {
 	a.restoreAndRelease()
 }
 
+// restoreAfterRevocations makes sure that there is a revocation, a renewal, a new token and a new credential for a restore to get wrong.
+func (a *actor) restoreAfterRevocations(m *mount) {
+	leaked, _ := a.privateToken(m, 0)
+	renewed := a.issue(m, shortRole)
+	a.save()
+
+	if leaked != nil {
+		a.revokeUnused(leaked)
+	}
+	newer, _ := a.privateToken(m, 0)
+	a.issue(m, longRole)
+	if renewed != nil {
+		a.wait(0, 4*time.Second)
+		a.renew(m, renewed)
+	}
+
+	a.restoreAndRelease()
+	for _, t := range []*token{leaked, newer} {
+		if t != nil {
+			a.issueAs(t, m, shortRole)
+		}
+	}
+}
+
+// revokeUnused revokes a token that has no children and no leases.
+func (a *actor) revokeUnused(t *token) {
+	r := a.call(t.mount.root(), "revoke the token "+t.name, func(ctx context.Context, c *api.Client) error {
+		return c.RevokeToken(ctx, t.secret)
+	})
+	a.set(r.partial(), judge.TokenKey(t.name), "")
+}
+
 func (a *actor) restoreAndRelease() {
 	restored := false
 	a.alone(func() {
@@ -77,9 +110,10 @@ func (a *actor) restoreAndRelease() {
 		if !ok {
 			return
 		}
-		r := a.sendSnapshot(asRoot(""), s, api.RestoreOptions{Force: a.chance(4)})
+		o := api.RestoreOptions{Force: a.chance(4), Rewind: a.chance(3)}
+		r := a.sendSnapshot(asRoot(""), s, o)
 		if restored = r.Outcome != judge.Refused; restored {
-			a.restored(judge.Restore{Call: r.Call, Snapshot: s.Call})
+			a.restored(judge.Restore{Call: r.Call, Snapshot: s.Call, KeepsLeases: !o.Rewind})
 		}
 	})
 
@@ -88,11 +122,17 @@ func (a *actor) restoreAndRelease() {
 		a.release()
 		a.wait(0, 5*time.Second)
 		for _, m := range a.mounts {
-			if a.chance(2) {
+			if a.chance(2) && a.rewound() {
 				a.alone(func() { a.repair(m) })
 			}
 		}
 	}
+}
+
+// rewound reports whether a restore may have taken the leases back. Without that, the operator neither reconciles nor repairs.
+func (w *world) rewound() (rewound bool) {
+	w.record(func(h *judge.History) { rewound = len(h.Rewinds()) > 0 })
+	return rewound
 }
 
 // restored records a restore, and does what the manual asks for during the hold.
@@ -100,7 +140,7 @@ func (a *actor) restored(r judge.Restore) {
 	a.record(func(h *judge.History) {
 		h.Restores = append(h.Restores, r)
 		for _, m := range a.mounts {
-			m.orphans = true
+			m.orphans = m.orphans || len(h.Rewinds()) > 0
 		}
 	})
 	for _, m := range a.mounts {

@@ -152,7 +152,7 @@ func (a *actor) putInOrder(m *mount) bool {
 			return false
 		}
 	}
-	return a.provide(m) && (len(a.facts.Restores) == 0 || a.repair(m))
+	return a.provide(m) && (!a.rewound() || a.repair(m))
 }
 
 // expectUp checks that a mount is no longer reported down, before the operator's own calls reach its target.

@@ -58,14 +58,14 @@ func (e *exercise) inspectHold() {
 	e.expectActive(beside)
 }
 
-// restoreOwnSnapshot undoes none of the exercise's calls, so its expectations go on.
+// restoreOwnSnapshot undoes none of the exercise's calls, so its expectations go on. It rewinds, since only then are leases extended.
 func (e *exercise) restoreOwnSnapshot(operator *actor) {
 	var data bytes.Buffer
 	saved := operator.call(asRoot(""), "save a snapshot", func(ctx context.Context, c *api.Client) error { return c.Snapshot(ctx, &data) })
 	e.checkTimed(saved.ok(), "no snapshot is saved: %v", saved.err)
 	e.checkTimed(e.now().Before(e.deadline), "the snapshot is saved after the deadline")
 
-	r := operator.sendSnapshot(asRoot(""), savedSnapshot{saved.Call, data.Bytes()}, api.RestoreOptions{})
+	r := operator.sendSnapshot(asRoot(""), savedSnapshot{saved.Call, data.Bytes()}, api.RestoreOptions{Rewind: true})
 	if r.Outcome != judge.Refused {
 		operator.restored(judge.Restore{Call: r.Call, Snapshot: saved.Call})
 	}

@@ -127,7 +127,8 @@ func (w *world) report() runReport {
 		Violations: verdict.Violations, Exempted: verdict.Exempted, Trace: trace(lines), Routes: slices.Sorted(maps.Keys(w.routes)),
 		Counts: map[string]int{
 			"credentials": len(w.facts.Credentials), "reads of static passwords": len(w.facts.Showings),
-			"restores": len(w.facts.Restores), "copies": len(w.facts.Copies), "calls to targets": len(w.facts.Calls),
+			"restores": len(w.facts.Restores), "rewinds": len(w.facts.Rewinds()),
+			"copies": len(w.facts.Copies), "calls to targets": len(w.facts.Calls),
 			"locks held": len(w.facts.Holdings), "virtual seconds": int(w.facts.End.Seconds()), "drills": len(w.facts.Drills),
 		},
 	}

@@ -35,19 +35,19 @@ var (
 		"use/leases.md#when-all-nodes-were-down")
 	retrying = exemption(Unavoidable, "destruction is retried",
 		"operate/targets.md#what-happens-by-itself")
-	lostRenewal = exemption(Unavoidable, "a restore lost the renewal",
-		"operate/backup.md#the-hold")
-	lostLease = exemption(Unavoidable, "a restore lost the lease",
-		"operate/backup.md#the-hold")
-	lostRevocation = exemption(Unavoidable, "a restore lost the revocation",
-		"operate/backup.md#the-hold")
+	lostRenewal = exemption(Unavoidable, "a rewind lost the renewal",
+		"operate/backup.md#after-a-rewind")
+	lostLease = exemption(Unavoidable, "a rewind lost the lease",
+		"operate/backup.md#after-a-rewind")
+	lostRevocation = exemption(Unavoidable, "a rewind lost the revocation",
+		"operate/backup.md#after-a-rewind")
 	lossUnnoticed = exemption(Unavoidable, "a database's failover is not noticed yet",
 		"engines/database.md#after-a-failover")
 	repairPending = exemption(Unavoidable, "no operator has had a database's failover repaired yet",
 		"engines/database.md#after-a-failover")
 	putBack = exemption(Unavoidable, "Redis gets the user later",
 		"engines/redis.md#the-comparison")
-	unrepaired = exemption(Unavoidable, "Redis is not repaired after a restore",
+	unrepaired = exemption(Unavoidable, "Redis is not repaired after a rewind",
 		"engines/redis.md#after-a-restore-or-recovery")
 	savedFile = exemption(Unavoidable, "Redis loaded a saved user",
 		"internals/guarantees.md#safety-under-every-fault")
@@ -83,7 +83,7 @@ var (
 		"operate/targets.md#freeze-and-thaw")
 	forced = exemption(Requested, "revoked by force",
 		"internals/guarantees.md#safety-under-every-fault")
-	extended = exemption(Requested, "extended after a restore",
+	extended = exemption(Requested, "extended after a rewind",
 		"operate/backup.md#release-the-hold")
 	lockBroken = exemption(Requested, "a lock was broken",
 		"use/locks.md#see-and-break-locks")
@@ -107,7 +107,7 @@ var (
 
 // Leasehold could do better here. Each cites a heading below "Known defects" in internals/reliability.md.
 var (
-	lostRepeat = exemption(Defect, "a restore lost the repeat",
+	lostRepeat = exemption(Defect, "a rewind lost the repeat",
 		"internals/reliability.md#a-snapshot-from-the-middle-of-an-issuance")
 	lostAtTarget = exemption(Defect, "the target lost the credential",
 		"internals/reliability.md#credentials-that-a-target-loses")

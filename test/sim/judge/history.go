@@ -123,6 +123,8 @@ type Restore struct {
 	Snapshot Call // the call that saved the snapshot
 	Foreign  bool // the snapshot was restored into another cluster
 
+	// KeepsLeases means that nobody has asked for a rewind. It is one all the same if there was another since the snapshot.
+	KeepsLeases  bool
 	LostMajority bool // it is the recovery of a lost majority, and the snapshot stands for the log of the survivor
 }
 

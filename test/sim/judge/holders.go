@@ -23,7 +23,7 @@ func (j *judge) checkHolders(m *Mount, c *Credential) {
 				lostRevocation.when(j.revived(m, other, node, t)),
 				mountReplaced.when(j.mayBeForgotten(other, t) && j.did(Enable, m, "", other.Issue.Sent, t)),
 				// After a restore, c may be the one that belongs to the lost history.
-				lostLease.when(len(j.restored(c.Issue.Sent, t)) > 0))
+				lostLease.when(len(j.rewound(c.Issue.Sent, t)) > 0))
 			if !j.excused(other.finding(Limited, t), excuses...) {
 				holders++
 				f.accounts = append(f.accounts, other.User)

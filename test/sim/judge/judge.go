@@ -49,6 +49,7 @@ type Verdict struct {
 type judge struct {
 	*History
 	restores  []Restore              // the restores that may have happened
+	rewinds   []Restore              // those of them that may have taken the leases back
 	timelines map[accountAt]timeline // the changes of each account at each node
 
 	// These cache the results of writesOf, by key, and of delaysOf.
@@ -61,9 +62,11 @@ type judge struct {
 
 // Check judges a history. It reports each subject at most once for a rule, and sorts the violations by time.
 func Check(h *History) Verdict {
-	j := &judge{History: h, timelines: map[accountAt]timeline{}, writes: map[string][]write{}, counted: map[string]bool{}}
+	j := &judge{History: new(*h), timelines: map[accountAt]timeline{}, writes: map[string][]write{}, counted: map[string]bool{}}
 	j.delays, j.verdict.Exempted = map[work][]span{}, map[string]int{}
 	j.restores = slices.DeleteFunc(slices.Clone(h.Restores), func(r Restore) bool { return r.Outcome == Refused })
+	j.rewinds = h.Rewinds()
+	j.Endings = slices.Concat(h.Endings, j.endingsOfRestores())
 
 	for _, c := range h.Changes {
 		at := accountAt{c.Node, c.Name}

@@ -84,6 +84,12 @@ func (r run) access(t float64) {
 	r.Accesses = append(r.Accesses, judge.Access{Call: call(t), Token: "t", Allowed: allows})
 }
 
+// restoreAndRelease restores a snapshot, and releases the hold a second later.
+func (r run) restoreAndRelease(saved, restored float64, keepsLeases bool) {
+	r.Restores = append(r.Restores, judge.Restore{Call: call(restored), Snapshot: call(saved), KeepsLeases: keepsLeases})
+	r.set(restored+1, judge.HoldKey, "")
+}
+
 // clock lets log time run at another speed between two times.
 func (r run) clock(from, until, speed float64) {
 	for t := 0.0; t <= 100; t++ {
@@ -127,6 +133,27 @@ func TestRules(t *testing.T) {
 			r.access(30)
 			r.Restores = []judge.Restore{{Call: call(20), Snapshot: call(choose(wrong, 15, 5))}}
 		}, judge.Permitted},
+		{"a restore brings a revoked token back", func(r run, wrong bool) {
+			r.access(9)
+			r.set(6, judge.TokenKey("t"), "")
+			r.Restores = []judge.Restore{{Call: call(7), Snapshot: call(5), KeepsLeases: wrong}}
+		}, judge.Permitted},
+		{"a restore loses a renewal", func(r run, wrong bool) {
+			r.lease(1, "u")
+			r.Credentials[0].Terms = append(r.Credentials[0].Terms, judge.Term{Call: call(10), TTL: 20 * time.Second})
+			r.restoreAndRelease(5, 12, wrong)
+			r.change(21.5, "u")
+		}, judge.Works},
+		{"a restore leaves a newer credential", func(r run, wrong bool) {
+			r.lease(6, "u")
+			r.restoreAndRelease(5, 12, true)
+			r.change(choose(wrong, 26.5, 14), "u")
+		}, judge.Dead},
+		{"a snapshot from before a rewind is rewound too", func(r run, wrong bool) {
+			r.restoreAndRelease(2, 3, false)
+			r.lease(6, "u")
+			r.restoreAndRelease(choose(wrong, 5, 2), 12, true)
+		}, judge.Dead},
 		{"a credential has other rights", func(r run, wrong bool) {
 			r.lease(90, "u").Rights = map[bool]string{true: "write", false: "read"}[wrong]
 		}, judge.Permitted},

@@ -42,22 +42,22 @@ func (c *Credential) lastTerm() (last Term) {
 	return last
 }
 
-// mayBeForgotten reports whether a restore before a time may have lost the lease.
+// mayBeForgotten reports whether a rewind before a time may have lost the lease.
 func (j *judge) mayBeForgotten(c *Credential, t Time) bool {
-	return slices.ContainsFunc(j.restored(c.Issue.Sent, t), func(r Restore) bool { return !j.inSnapshot(c, r) })
+	return slices.ContainsFunc(j.rewound(c.Issue.Sent, t), func(r Restore) bool { return !j.inSnapshot(c, r) })
 }
 
 // mayBeUnknown reports whether the state may lack the lease at a time because of a restore. Unlike mayBeForgotten, it is false if the last
 // restore has surely brought the lease back.
 func (j *judge) mayBeUnknown(c *Credential, t Time) bool {
-	restores := j.restored(c.Issue.Sent, t)
+	restores := j.rewound(c.Issue.Sent, t)
 	if len(restores) == 0 {
 		return false
 	}
 
 	// Unless it is certain which restore took effect last, any of them may have lost the lease.
 	last := slices.MaxFunc(restores, func(a, b Restore) int { return cmp.Compare(a.Sent, b.Sent) })
-	if last.Outcome != OK || last.Got > t || len(j.restored(last.Sent, t)) > 1 {
+	if last.Outcome != OK || last.Got > t || len(j.rewound(last.Sent, t)) > 1 {
 		return j.mayBeForgotten(c, t)
 	}
 
@@ -67,7 +67,7 @@ func (j *judge) mayBeUnknown(c *Credential, t Time) bool {
 
 // savedDuring reports whether a snapshot from the time of a call may have been restored by t.
 func (j *judge) savedDuring(c Call, t Time) bool {
-	return slices.ContainsFunc(j.restored(c.Sent, t), func(r Restore) bool { return c.Sent <= r.Snapshot.Got && r.Snapshot.Sent <= c.Got })
+	return slices.ContainsFunc(j.rewound(c.Sent, t), func(r Restore) bool { return c.Sent <= r.Snapshot.Got && r.Snapshot.Sent <= c.Got })
 }
 
 // mayBeRepeated reports whether a credential's issuance had an attempt without a response, or more than one call.
@@ -80,9 +80,9 @@ func (j *judge) inSnapshot(c *Credential, r Restore) bool {
 	return c.Issue.Got <= r.Snapshot.Sent
 }
 
-// releasedSince reports whether the hold of a restore after from may have been released by t. Only restores for which also is true count.
+// releasedSince reports whether the hold of a rewind after from may have been released by t. Only rewinds for which also is true count.
 func (j *judge) releasedSince(from, t Time, also func(Restore) bool) bool {
-	return slices.ContainsFunc(j.restored(from, t), func(r Restore) bool { return j.release(r) <= t && also(r) })
+	return slices.ContainsFunc(j.rewound(from, t), func(r Restore) bool { return j.release(r) <= t && also(r) })
 }
 
 // mayDestroyOrphans reports whether Leasehold may destroy the credentials that a restore has lost. In another cluster, it may only after an
@@ -118,7 +118,7 @@ func (j *judge) orphaned(m *Mount, c *Credential, t Time) bool {
 	return j.releasedSince(c.Issue.Sent, t, func(r Restore) bool { return j.mayDestroyOrphans(m, r, t) })
 }
 
-// renewalLost reports whether a restore may have brought back a term that is over at a time.
+// renewalLost reports whether a rewind may have brought back a term that is over at a time.
 func (j *judge) renewalLost(c *Credential, t Time) bool {
 	return j.releasedSince(c.Issue.Sent, t, func(r Restore) bool {
 		return t >= j.endIn(r.Snapshot, c)-skew && !c.renewedBetween(r.Settled, t)
@@ -156,7 +156,7 @@ func (j *judge) explainDeath(m *Mount, c *Credential, node string, t, end Time) 
 		lostRepeat.when(replaced && j.savedDuring(c.Issue, t)),
 		lostRenewal.when(j.renewalLost(c, died)),
 		// The lease had expired when its credential was destroyed, and a later restore may have brought it back.
-		lostRevocation.when(!lost && c.hadExpired(died) && len(j.restored(died, Never)) > 0),
+		lostRevocation.when(!lost && c.hadExpired(died) && len(j.rewound(died, Never)) > 0),
 		putBack.when(lost && m.Repairs && elsewhere && (!j.canPutBack(m, node, t) || t >= end-skew)),
 		roundsNotBegun.when(lost && m.Repairs && elsewhere && j.mayAwaitReconcile(m, t-promptly)),
 		lateOldPassword.when(replaced && m.Repairs && j.faulty(m, t)),
@@ -174,7 +174,7 @@ func (j *judge) endIn(snapshot Call, c *Credential) Time {
 	// Find the last term that the snapshot surely has. Terms that had settled before it was sent were replaced.
 	var last Time
 	for _, term := range c.Terms {
-		if term.Outcome == OK && term.Got <= snapshot.Sent && len(j.restored(term.Sent, snapshot.Got)) == 0 {
+		if term.Outcome == OK && term.Got <= snapshot.Sent && len(j.rewound(term.Sent, snapshot.Got)) == 0 {
 			last = max(last, term.Sent)
 		}
 	}
@@ -207,8 +207,12 @@ func (c *Credential) renewedBetween(from, until Time) bool {
 	return slices.ContainsFunc(c.Terms, func(term Term) bool { return term.Outcome == OK && from < term.Sent && term.Got <= until })
 }
 
-// awaitsRepair reports whether a restore may have brought the lease back, and no operator has asked for its user since.
+// awaitsRepair reports whether a rewind may have brought the lease back, and no operator has asked for its user since. The request is part
+// of the connection, so any later restore may undo it.
 func (j *judge) awaitsRepair(m *Mount, c *Credential, t Time) bool {
+	if len(j.rewound(c.Issue.Sent, t)) == 0 {
+		return false
+	}
 	return slices.ContainsFunc(j.restored(c.Issue.Sent, t), func(r Restore) bool {
 		return !slices.ContainsFunc(j.Events, func(e Event) bool {
 			return e.concerns(Repair, m, "") && e.Outcome == OK && e.Sent > r.Settled && e.Got+promptly < t

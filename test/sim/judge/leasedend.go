@@ -18,8 +18,8 @@ func (j *judge) ends(c *Credential, t Time) (ended, confirmed Time) {
 		}
 	}
 
-	// A lease also ends with its token. That is certain only in a run without restores, which can bring back a token that had ended.
-	if len(j.restores) == 0 {
+	// A lease also ends with its token. That is certain only in a run without rewinds, which can bring back a token that had ended.
+	if len(j.rewinds) == 0 {
 		ended = min(ended, max(j.tokenEnd(c), c.Issue.Got))
 	}
 
@@ -143,7 +143,7 @@ func (j *judge) lastRestore(c *Credential, t Time) (last Time) {
 
 // revived reports whether a restore has brought the lease back, and its user has returned from a file, in a failover or on request.
 func (j *judge) revived(m *Mount, c *Credential, node string, t Time) bool {
-	restores := j.restored(c.Issue.Sent, t)
+	restores := j.rewound(c.Issue.Sent, t)
 	if _, confirmed := j.ends(c, t); len(restores) == 0 || confirmed <= t {
 		return false
 	}
@@ -155,7 +155,7 @@ func (j *judge) revived(m *Mount, c *Credential, node string, t Time) bool {
 // remembered reports whether a restore may have brought back a lease that Leasehold had reported as gone, at the time said, only because an
 // earlier restore had lost it.
 func (j *judge) remembered(c *Credential, said, t Time) bool {
-	return j.mayBeForgotten(c, said) && len(j.restored(said, t)) > 0
+	return j.mayBeForgotten(c, said) && len(j.rewound(said, t)) > 0
 }
 
 // survival returns the excuses for a credential that is usable although Leasehold takes it for destroyed.
@@ -201,7 +201,7 @@ func (j *judge) delay(m *Mount, c *Credential, node string, t, ended Time) []exc
 // extendedEnd returns the latest end that a lease or a token may have at t, after restores that were released with -extend. end is its end
 // without them, and term its longest term.
 func (j *judge) extendedEnd(issued, end Time, term time.Duration, t Time) Time {
-	for _, r := range j.restored(issued, t) {
+	for _, r := range j.rewound(issued, t) {
 		// A release with -extend adds the time that has passed since the snapshot.
 		most := time.Duration(0)
 		for _, e := range j.Events {

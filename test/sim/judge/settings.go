@@ -65,11 +65,9 @@ func (j *judge) writesOf(key string) []write {
 	}
 
 	for _, r := range j.restores {
-		values := []string{On}
-		if key != HoldKey {
-			values = valuesOf(writes, r.Snapshot.Sent, r.Snapshot.Got)
+		if values := j.restoredValues(r, key, writes); values != nil {
+			writes = append(writes, write{r.Call, values})
 		}
-		writes = append(writes, write{r.Call, values})
 	}
 
 	j.writes[key] = writes

@@ -117,19 +117,9 @@ func (e Event) concerns(a Action, m *Mount, role string) bool {
 	return e.Action == a && (e.Mount == "" || (m != nil && e.Mount == m.Name)) && (e.Role == "" || e.Role == role)
 }
 
-// restored returns the restores that may have taken effect between from and until.
-func (j *judge) restored(from, until Time) (list []Restore) {
-	for _, r := range j.restores {
-		if r.Sent <= until && from <= r.Settled {
-			list = append(list, r)
-		}
-	}
-	return list
-}
-
-// mayBeLost reports whether a restore may have undone a call by a time, because its snapshot may have been saved before the call ended.
+// mayBeLost reports whether a rewind may have undone a call by a time, because its snapshot may have been saved before the call ended.
 func (j *judge) mayBeLost(c Call, t Time) bool {
-	return slices.ContainsFunc(j.restored(c.Sent, t), func(r Restore) bool { return r.Snapshot.Sent < c.Got })
+	return slices.ContainsFunc(j.rewound(c.Sent, t), func(r Restore) bool { return r.Snapshot.Sent < c.Got })
 }
 
 // sessionCuts returns the times between from and until at which Leasehold ended sessions of an account while this password still worked.
