@@ -95,6 +95,7 @@ func (r *bodyBudget) admit(c *call) error {
 		items := min(bytes.Count(c.body, []byte(",")), maxBatchItems)
 		work = max(int64(len(c.body))*batchFactor, int64(items)*itemMemory)
 		c.slots.issues = bytes.Contains(c.body, issueOperation)
+		c.slots.queuedUntil = time.Now().Add(budgetTimeout)
 	}
 
 	// An item has no body, and is covered by the turn of its batch.
@@ -177,8 +178,8 @@ func (r *bodyBudget) setAside(c *call, owner fair.Owner, memory int64) bool {
 	return true
 }
 
-// queueForRoom is setAside for a batch that has not begun, and so keeps little more than its body. It waits for room without its turn, up
-// to budgetTimeout.
+// queueForRoom is setAside for a batch that has not begun, and so keeps little more than its body. It waits for room without its turn, for
+// what the wait for that turn has left of budgetTimeout.
 func (r *bodyBudget) queueForRoom(c *call, owner fair.Owner, memory int64) bool {
 	if r.setAside(c, owner, memory) {
 		return true
@@ -191,7 +192,7 @@ func (r *bodyBudget) queueForRoom(c *call, owner fair.Owner, memory int64) bool 
 	c.holdBody(place)
 	c.endTurn()
 
-	return r.awaitRoom(c, owner, memory, budgetTimeout)
+	return r.awaitRoom(c, owner, memory, time.Until(c.slots.queuedUntil))
 }
 
 // awaitAside is setAside for a batch whose renewals and revocations are admitted already, and are refused only as a last resort. It waits

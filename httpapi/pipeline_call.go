@@ -100,6 +100,8 @@ type callSlots struct {
 	// turn is the call's turn in bodyBudget, which turnTimer ends if it takes too long; nil if the call has none.
 	turn      *fair.Share
 	turnTimer *time.Timer
+	// queuedUntil is when a batch that has not begun is refused.
+	queuedUntil time.Time
 	// cpuTurns is where the call can take a turn to decode a large value; nil unless the handler of a read is running. cpuTurn is that turn.
 	cpuTurns *cpuTurns
 	cpuTurn  *fair.Share

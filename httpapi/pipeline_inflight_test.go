@@ -109,8 +109,8 @@ func TestTheItemsOfABatchWaitForPlacesAtTheirTarget(t *testing.T) {
 		}
 
 		heal()
-		if got := itemStatuses(t, <-batch); got != "map[200:300]" {
-			t.Errorf("got the statuses %s, want all to succeed", got)
+		if issued := strings.Count((<-batch).text, `{"status":200,`); issued != 300 {
+			t.Errorf("%d items have succeeded, want all 300", issued)
 		}
 	})
 }
