@@ -66,7 +66,7 @@ func TestARestoreSaysWhenNothingGuardsTheOtherCluster(t *testing.T) {
 		for level, warns := range map[uint32]bool{feature.Drills - 1: true, feature.Drills: false} {
 			r := newRigWith(t, lessortest.Options{FeatureLevel: level})
 			got := r.root("POST", forcePath, r.foreign())
-			if text := got.header.Get(client.WarningHeader); got.status != 204 {
+			if text := strings.Join(got.header.Values(client.WarningHeader), "; "); got.status != 204 {
 				t.Errorf("level %d: got %d %s, want 204", level, got.status, got.text)
 			} else if strings.Contains(text, "nothing checks") != warns {
 				t.Errorf("level %d: got the warning %q, want one that nothing checks: %v", level, text, warns)
