@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Measures what a loud team's worst load costs a quiet team, on three nodes with 512 MiB each. It prints the details of each scenario, and
-# then a table in Markdown for docs/internals/benchmarks.md.
+# Measures what a loud team's worst load costs a quiet team, on three nodes in cgroups of 256 and of 512 MiB. It prints the details of
+# each scenario, and then tables in Markdown for docs/internals/benchmarks.md.
 #
 #   scripts/bench-neighbours.sh [BUILD [SCENARIOS]]
 #
 # BUILD is a binary or a commit, HEAD by default. SCENARIOS are names from test/neighbours/bench_test.go, separated by commas. All of them
-# take about ten minutes. It needs Linux, and a hard limit of more than 14,000 open files.
+# take about half an hour. It needs Linux, root, and a hard limit of more than 14,000 open files.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 if (($# > 2)) || [[ "${1:-}" == -* ]]; then
@@ -20,5 +20,5 @@ source "$root/scripts/provide.sh"
 provide leasehold "${1:-HEAD}"
 
 cd "$root"
-LEASEHOLD_BIN=$work/leasehold go test -tags=manual -run=NONE -bench="ALoudTeam/^(${scenarios//,/|})\$" -benchtime=1x -timeout=1h -v \
+LEASEHOLD_BIN=$work/leasehold go test -tags=manual -run=NONE -bench="ALoudTeam/.*/^(${scenarios//,/|})\$" -benchtime=1x -timeout=2h -v \
   ./test/neighbours

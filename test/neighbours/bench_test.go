@@ -4,6 +4,7 @@ package neighbours
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,9 +55,11 @@ const tableHead = `| the loud team | its load | lost leases | failed calls | p99
 // BenchmarkALoudTeam runs each scenario on a new cluster, and prints a table of what the quiet team has noticed. A scenario fails if the
 // loud team has not reached its limit. What happens to the quiet team is a result, so that a build that misses the goals can be measured.
 //
-//	go test -tags=manual -run=NONE -bench=ALoudTeam/slow-database -benchtime=1x -v ./test/neighbours
+//	go test -tags=manual -run=NONE -bench=ALoudTeam/256/slow-database -benchtime=1x -v ./test/neighbours
 func BenchmarkALoudTeam(b *testing.B) {
-	printTable(b, scenarios, 512)
+	for _, mib := range []int{256, 512} {
+		b.Run(fmt.Sprint(mib), func(b *testing.B) { printTable(b, slices.Concat(scenarios, pairsOf(heaviest)), mib) })
+	}
 }
 
 // heaviest are the loads that take most memory, each in another way.
@@ -68,18 +71,14 @@ var heaviest = []scenario{
 	{"unfinished-bodies", leaveBodiesUnfinished},
 }
 
-// BenchmarkPairsOfLoads is BenchmarkALoudTeam with two of the heaviest loads at a time.
-func BenchmarkPairsOfLoads(b *testing.B) {
-	var pairs []scenario
-	for i, first := range heaviest {
-		for _, second := range heaviest[i+1:] {
-			pairs = append(pairs, scenario{first.name + "+" + second.name, func(l *loudTeam) { l.runTogether(first, second) }})
+// pairsOf returns a scenario for each two of some loads, which runs them together.
+func pairsOf(loads []scenario) (pairs []scenario) {
+	for i, first := range loads {
+		for _, second := range loads[i+1:] {
+			pairs = append(pairs, scenario{first.name + "-and-" + second.name, func(l *loudTeam) { l.runTogether(first, second) }})
 		}
 	}
-
-	for _, mib := range []int{256, 512} {
-		b.Run(fmt.Sprint(mib), func(b *testing.B) { printTable(b, pairs, mib) })
-	}
+	return pairs
 }
 
 // printTable measures scenarios on nodes with so many MiB, and prints a row for each.
