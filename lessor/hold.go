@@ -80,10 +80,13 @@ func (l *Lessor) PreviewRelease(ctx context.Context) ([]*Released, error) {
 		for _, ns := range v.Namespaces() {
 			paths[ns.ID] = ns.Path
 		}
+
+		// A restore that has kept the leases leaves no credential without one.
+		leasesKept := v.RestoreHold() != nil && v.RestoreHold().LeasesKept
 		v.EachMount(func(m *lease.Mount) {
 			atTarget := l.router.HasTarget(m)
 			byMount[m.ID] = &Released{Namespace: paths[m.Namespace], Mount: m, AtTarget: atTarget,
-				Reconciles: atTarget && v.RestoreHold().LostLeases() && !v.AwaitsReconcile(m.ID)}
+				Reconciles: atTarget && !leasesKept && !v.AwaitsReconcile(m.ID)}
 		})
 	})
 
