@@ -210,8 +210,8 @@ func (r *Request) Lineage() string {
 	return r.Origin.Lineage()
 }
 
-// LeaseLineage is like Lineage, but does not change with a restore that keeps the leases. A lease that was issued under another one may have
-// been revoked in a part of the history that was lost.
+// LeaseLineage is like Lineage, but does not change with a restore that keeps the leases. A lease that was issued under another one may
+// have been revoked in a part of the history that was lost.
 func (r *Request) LeaseLineage() string {
 	if r.Origin == nil {
 		return "/"

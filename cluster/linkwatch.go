@@ -20,9 +20,9 @@ const (
 	// linkFailures is how many attempts in a row must fail for a link to count as cut. Attempts are counted and not time, so that a pause
 	// of this process costs only one.
 	linkFailures = 6
-	// runningAge is how old the last news of a member may be for it to count as running. The leader passes on what it has heard in the round
-	// before, so the news is normally up to two rounds old. This must stay well below linkFailures times linkRetry, or a member that has just
-	// stopped would count as cut off.
+	// runningAge is how old the last news of a member may be for it to count as running. The leader passes on what it has heard in the
+	// round before, so the news is normally up to two rounds old. This must stay well below linkFailures times linkRetry, or a member that
+	// has just stopped would count as cut off.
 	runningAge = 3 * disksInterval
 )
 

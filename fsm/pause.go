@@ -62,8 +62,8 @@ func (c *core) pace(rec *leases.Record, j *lease.Job) {
 // rateBurst is how far a job's attempts may get ahead of its rate. It allows for claims that come a little late, and so close together.
 const rateBurst = 250 * time.Millisecond
 
-// postpone counts an attempt at a lease towards the rate of its job. If the rate is used up, it gives the lease the job's next slot instead,
-// and returns true. That happens when slots have passed unused, as in an outage or a freeze, and many leases are due at once.
+// postpone counts an attempt at a lease towards the rate of its job. If the rate is used up, it gives the lease the job's next slot
+// instead, and returns true. That happens when slots have passed unused, as in an outage or a freeze, and many leases are due at once.
 //
 // Being late is not enough: at a target that is slower than the rate, all leases are late, and they would be postponed for ever.
 func (c *core) postpone(rec *leases.Record) bool {

@@ -32,8 +32,8 @@ func multiplexes(state *fsm.State) func(id string) bool {
 }
 
 // targetCalls limits the calls that wait for targets. A target that hangs can block each call for half a minute or more, on the leader and
-// on the node that forwarded it. So these calls have their own limit and their own connections. Single calls beyond the limit are refused at
-// once, and calls that need no target never wait for them.
+// on the node that forwarded it. So these calls have their own limit and their own connections. Single calls beyond the limit are refused
+// at once, and calls that need no target never wait for them.
 type targetCalls struct {
 	node interface {
 		IsLeader() bool

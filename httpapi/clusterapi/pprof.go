@@ -25,8 +25,8 @@ const (
 	profileTrace = "trace"
 )
 
-// profileBlock is the profile of waits. Sampling them reads the clock at every wait of every goroutine, so it is on only while such a profile
-// is taken. One sample is then taken for each blockRate of waiting.
+// profileBlock is the profile of waits. Sampling them reads the clock at every wait of every goroutine, so it is on only while such a
+// profile is taken. One sample is then taken for each blockRate of waiting.
 const (
 	profileBlock = "block"
 	blockRate    = time.Millisecond
