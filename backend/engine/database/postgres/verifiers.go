@@ -133,6 +133,12 @@ func variableGoesToRole(before, after string) bool {
 		return false
 	}
 
+	// A type with a limited length would cut the verifier off, and what is left would become the password.
+	isUnlimited := regexp.MustCompile(`(?i)\b` + variable[1] + `\s+(?:CONSTANT\s+)?(?:text|varchar|character\s+varying)\b\s*[^\s(]`)
+	if !isUnlimited.MatchString(before) {
+		return false
+	}
+
 	uses := regexp.MustCompile(`(?i)\b`+variable[1]+`\b`).FindAllStringIndex(after, -1)
 	return len(uses) > 0 && !slices.ContainsFunc(uses, func(use []int) bool { return !goesToRole(after[:use[1]]) })
 }
