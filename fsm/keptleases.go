@@ -176,6 +176,8 @@ func (k *keptLeases) finish(was provenance) {
 
 	c.keys = live.keys
 	c.provenance = was.continuedBy(live)
+	c.keepConnections(live)
+	c.keepFreezes(live)
 	c.keepKeyring(live)
 	c.keepHold(live.restoreHold)
 	c.fitSlots()
@@ -186,6 +188,25 @@ func (k *keptLeases) finish(was provenance) {
 	}
 	for _, ns := range c.mounts.Namespaces() {
 		c.dropIfEmpty(lease.Selector{Kind: lease.SelectNamespace, Value: ns.ID})
+	}
+}
+
+// keepConnections takes over the settings of each connection at which live has credentials. The snapshot's may have a password that was
+// rotated since, or lead to another server, where a destruction would succeed without effect.
+func (c *core) keepConnections(live *core) {
+	live.leases.EachEndpoint(func(e lease.Endpoint, _ int) {
+		for _, key := range e.SettingsKeys() {
+			c.entries.Refresh(&live.entries, e.MountID, key)
+		}
+	})
+}
+
+// keepFreezes takes over which mounts are frozen. Like the pause of a job, a freeze holds back revocations that the restore keeps.
+func (c *core) keepFreezes(live *core) {
+	for _, m := range c.mounts.Where(func(m *lease.Mount) bool { return live.mounts.Exists(m.ID) }) {
+		if present, _ := live.mounts.Get(m.ID); present.Frozen != nil || m.Frozen != nil {
+			c.mounts.SetFrozen(m, present.Frozen)
+		}
 	}
 }
 

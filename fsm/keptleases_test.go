@@ -321,8 +321,8 @@ func TestS33_KeptLeasesKeepTheirDataKey(t *testing.T) {
 		if !bytes.Equal(c.Keyring, []byte("second")) {
 			t.Errorf("the keyring is %q, which lacks the data key of the kept leases", c.Keyring)
 		}
-		if c.SealChange.Finished != 0 || v.Outdated() != 2 {
-			t.Errorf("the change is %+v with %d values left, want it open for the entry and the audit key", c.SealChange, v.Outdated())
+		if c.SealChange.Finished != 0 || v.Outdated() != 1 {
+			t.Errorf("the change is %+v with %d values left, want it open for the audit key", c.SealChange, v.Outdated())
 		}
 	})
 }
@@ -382,6 +382,62 @@ func TestS33_LocksWaitButRolesDoNot(t *testing.T) {
 	w.s.Read(func(v *fsm.View) {
 		if v.MayHideHolders(targetMnt) {
 			t.Error("roles with max_holders wait for a comparison, although no lease was lost")
+		}
+	})
+}
+
+// An operator who has revoked too much freezes the mount. The restore keeps the revocation, so it must keep what holds it back.
+func TestS33_AFreezeOutlastsARestore(t *testing.T) {
+	w := keepingWorld(t)
+	w.target("db/creds/x/1", rootHash, time.Hour)
+	snapshot := snapshotOf(t, w.s)
+	w.must(&command.FreezeMount{Id: targetMnt, Reason: "mistake"})
+	w.sweep(w.one(openPrefix("db")).Job.ID, 10)
+
+	w.restoreKeeping(snapshot, "r1")
+	w.must(&command.ReleaseHold{})
+
+	if got := w.destroyable("db/creds/x/1"); got != nil {
+		t.Errorf("%v is destroyed, although nobody has thawed its mount", got)
+	}
+}
+
+func TestS33_AThawOutlastsARestore(t *testing.T) {
+	w := keepingWorld(t)
+	w.must(&command.FreezeMount{Id: targetMnt, Reason: "maintenance"})
+	snapshot := snapshotOf(t, w.s)
+	w.must(&command.ThawMount{Id: targetMnt})
+	w.target("db/creds/x/new", rootHash, time.Hour)
+
+	w.restoreKeeping(snapshot, "r1")
+	w.must(&command.ReleaseHold{})
+	w.advance(time.Hour)
+
+	if w.destroyable("db/creds/x/new") == nil {
+		t.Error("the newer credential is not destroyed after the release: the freeze is back")
+	}
+}
+
+func TestS33_AConnectionWithCredentialsKeepsItsSettings(t *testing.T) {
+	w := keepingWorld(t)
+	writeBoth := func(value string) {
+		w.must(&command.PutEntry{MountId: targetMnt, Key: "config/used", Value: []byte(value)},
+			&command.PutEntry{MountId: targetMnt, Key: "config/idle", Value: []byte(value)})
+	}
+	writeBoth("old")
+	snapshot := snapshotOf(t, w.s)
+	writeBoth("present")
+
+	cmd := reserve("db/creds/x/1", rootHash, time.Hour)
+	cmd.Grant.Connection = "config/used"
+	w.must(cmd, &command.Activate{Id: "db/creds/x/1"})
+	w.restoreKeeping(snapshot, "r1")
+
+	w.s.Read(func(v *fsm.View) {
+		for key, want := range map[string]string{"config/used": "present", "config/idle": "old"} {
+			if got, _ := v.Entry(targetMnt, key); string(got) != want {
+				t.Errorf("%s has the %s settings, want the %s ones", key, got, want)
+			}
 		}
 	})
 }

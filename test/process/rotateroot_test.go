@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/test/harness"
 )
 
-// TestRotateRootAndRestore follows one account through a wrong port, rotations with and without scheduled snapshots, and restores.
+// TestRotateRootAndRestore follows one account through a wrong port, rotations with and without scheduled snapshots, and rewinds.
 func TestRotateRootAndRestore(t *testing.T) {
 	t.Parallel()
 	c, srv := start(t, 1), dbtest.StartPostgres(t)
@@ -48,7 +48,7 @@ func TestRotateRootAndRestore(t *testing.T) {
 	}
 	wantFailing := func(snapshot string, paths ...string) {
 		t.Helper()
-		run("operator", "raft", "snapshot", "restore", snapshot)
+		run("operator", "raft", "snapshot", "restore", "-rewind", snapshot)
 		eventually(t, "the hold can be read", func() bool { return c.send(1, "GET", "sys/storage/raft/hold", "").status == http.StatusOK })
 		out := run("status")
 		for _, path := range paths {
@@ -87,4 +87,34 @@ func TestRotateRootAndRestore(t *testing.T) {
 
 	wantFailing(saved[len(saved)-1], "team/db") // another namespace never gets the password
 	wantFailing(before, "db", "reports", "team/db")
+}
+
+// The snapshot has a password that no longer works, and lacks the lease.
+func TestARestoreDestroysNewerLoginsAfterRotateRoot(t *testing.T) {
+	t.Parallel()
+	c, srv := start(t, 1), dbtest.StartPostgres(t)
+	srv.Exec(t, `CREATE ROLE keeper LOGIN CREATEROLE PASSWORD 'first-password'`, `GRANT pg_signal_backend TO keeper`)
+	c.must(204, 1, "POST", "sys/mounts/db", `{"type":"database"}`)
+	c.must(204, 1, "POST", "db/config/main", object(t, map[string]any{"plugin_name": "postgresql-database-plugin", "allowed_roles": "*",
+		"connection_url": srv.URL(srv.Addr), "username": "keeper", "password": "first-password", "verify_connection": false}))
+	c.must(204, 1, "POST", "db/roles/app", `{"db_name":"main","creation_statements":"CREATE ROLE {{name}} LOGIN PASSWORD {{password}}"}`)
+
+	snapshot := func(args ...string) {
+		if out, err := c.cli(1, append([]string{"operator", "raft", "snapshot"}, args...)...); err != nil {
+			t.Fatalf("%v: %v: %s", args, err, out)
+		}
+	}
+	file := filepath.Join(t.TempDir(), "before.snap")
+	snapshot("save", file)
+	c.must(204, 1, "POST", "db/rotate-root/main", "")
+	user := c.must(200, 1, "GET", "db/creds/app", "").field("data.username")
+
+	exists := func() bool { return len(srv.Column(t, "SELECT rolname FROM pg_roles WHERE rolname = $1", user)) > 0 }
+	snapshot("restore", file)
+	if !exists() {
+		t.Fatal("the user is gone during the hold")
+	}
+
+	snapshot("release")
+	eventually(t, "the user is dropped", func() bool { return !exists() })
 }

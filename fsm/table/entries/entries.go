@@ -111,6 +111,15 @@ func (t *Table) Swap(m *command.SwapEntry, seen []byte, now lease.Time) *lease.E
 // Delete removes an entry.
 func (t *Table) Delete(mountID, key string) { t.remove(table.Key(mountID, key)) }
 
+// Refresh replaces an entry by that of another table, if both have it.
+func (t *Table) Refresh(from *Table, mountID, key string) {
+	key = table.Key(mountID, key)
+	_, there := t.byKey.Get(key)
+	if newer, ok := from.byKey.Get(key); ok && there {
+		t.put(key, newer)
+	}
+}
+
 // put stores an entry under a key of byKey, and updates the indexes.
 func (t *Table) put(key string, e entry) {
 	if old, replaced := t.byKey.Set(key, e); replaced {

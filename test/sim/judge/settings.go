@@ -3,6 +3,7 @@ package judge
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -65,8 +66,14 @@ func (j *judge) writesOf(key string) []write {
 	}
 
 	for _, r := range j.restores {
+		// A restore that keeps the leases keeps a freeze too, unless it brings the mount back.
+		call := r.Call
+		if r.KeepsLeases && strings.HasPrefix(key, FrozenKey("")) {
+			call.Outcome = Unknown
+		}
+
 		if values := j.restoredValues(r, key, writes); values != nil {
-			writes = append(writes, write{r.Call, values})
+			writes = append(writes, write{call, values})
 		}
 	}
 
