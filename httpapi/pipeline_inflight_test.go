@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -139,6 +140,59 @@ func TestAnItemLargerThanARequestIsRefusedUndecoded(t *testing.T) {
 
 		if itemStatuses(t, got) != "map[200:1 413:1]" || !strings.Contains(got.text, "the item is larger than") {
 			t.Errorf("got %.300s, want only the large item to be refused, for its size", got.text)
+		}
+	})
+}
+
+// Two teams renew at a database that hangs. The memory in use then rises by what their requests take, so the pool shrinks.
+func TestTheReserveSurvivesAPoolThatShrinks(t *testing.T) {
+	const limit = 256 << 20
+	synctest.Test(t, func(t *testing.T) {
+		var used atomic.Uint64
+		used.Store(limit / 4)
+		w := newTeams(t, 0)
+		node := newServer(w.node, func(cfg *httpapi.Config) { cfg.MemoryLimit, cfg.MemoryUsed = limit, used.Load })
+
+		second := w.addTeam("second")
+		login := func(team, token string) string { return w.call("GET", team+"/db/creds/r", token, "").str("lease_id") }
+		loudLogin, secondLogin, quietLogin := login("loud", w.loud), login("second", second), login("quiet", w.quiet)
+
+		defer w.background.Wait()
+		defer w.Fake.Hang(fake.Renew)()
+		for range 32 {
+			w.start(node, "POST", "loud/sys/leases/batch", w.loud, renewals(1000, loudLogin))
+		}
+		for range 4 {
+			w.start(node, "POST", "second/sys/leases/batch", second, renewals(1000, secondLogin))
+		}
+		used.Add(uint64(httpapi.InFlight(node)))
+
+		before := len(w.Fake.Calls(fake.Renew))
+		w.start(node, "POST", "quiet/sys/leases/batch", w.quiet, renewals(10, quietLogin))
+		if len(w.Fake.Calls(fake.Renew)) == before {
+			t.Error("none of the quiet team's renewals has reached its target")
+		}
+	})
+}
+
+// The batches take all that the pool has, and their results must still fit.
+func TestBatchesThatHaveWaitedDeliverAllTheirResults(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 64 << 20
+		w := newTeams(t, 0)
+		node := w.leaderWith(limit, limit/100*70)
+		heal := w.Fake.Hang(fake.Create)
+
+		var batches []<-chan reply
+		for range 4 {
+			batches = append(batches, w.start(node, "POST", "loud/sys/leases/batch", w.loud, batchOf(1200, issueAtTarget)))
+		}
+		heal()
+
+		for i, batch := range batches {
+			if issued := strings.Count((<-batch).text, `{"status":200,`); issued != 1200 {
+				t.Errorf("batch %d has issued %d leases, want all 1,200", i, issued)
+			}
 		}
 	})
 }

@@ -60,8 +60,9 @@ func newResponseBudget(memoryLimit uint64, inFlight *fair.Pool) *responseBudget 
 	// two, so that a short list can pass a long one.
 	turns := max(2, min(maxBuilding*size/maxNodeResponseBytes, int64(runtime.GOMAXPROCS(0))))
 
+	// Responses keep their size in a full pool, or the batches that fill it could not deliver what they have waited for.
 	return &responseBudget{
-		bytes:    fair.New(fair.Config{Size: size, Pool: inFlight}),
+		bytes:    fair.New(fair.Config{Size: size, Pool: inFlight, KeepsSize: true}),
 		building: fair.New(fair.Config{Size: turns}),
 		cpu:      newCPUTurns(),
 	}

@@ -14,6 +14,8 @@ type Config struct {
 	PartMayGrow func(held, left, total int64) bool
 	// Pool, unless it is nil, lowers Size and Reserve to what it has left for this limit.
 	Pool *Pool
+	// KeepsSize exempts the limit from that. What it holds still leaves less for the other limits of the pool.
+	KeepsSize bool
 }
 
 // NoReserve is the Config.Reserve of a resource whose turns are short, and of which there is not one more to give.

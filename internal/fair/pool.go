@@ -24,7 +24,7 @@ func (p *Pool) Used() int64 { return p.used.Load() }
 // is not needed, because a request waits only while others hold shares of the same limit, whose end has it look again.
 func (l *Limit) refit() {
 	pool := l.cfg.Pool
-	if pool == nil {
+	if pool == nil || l.cfg.KeepsSize {
 		return
 	}
 
@@ -33,5 +33,9 @@ func (l *Limit) refit() {
 	heldByOthers := pool.Used() - l.used - l.reserved
 
 	l.size = min(l.cfg.Size, max(whole-heldByOthers, kept))
-	l.reserve = min(l.cfg.Reserve, kept)
+
+	// A reserve that is in use does not shrink, or those who came first would have all of it.
+	if reserve := min(l.cfg.Reserve, kept); reserve > l.reserve || l.reserved == 0 {
+		l.reserve = reserve
+	}
 }
