@@ -95,7 +95,8 @@ func (l *leaderLink) refusal(unreachable bool) error {
 		return route.ErrNoLeader
 	}
 	return lease.Errorf(lease.Unavailable,
-		"this node cannot connect to the leader (from %s to the cluster port of %s): nothing was done, try another node", l.node.ID(), leader)
+		"this node cannot connect to the leader (from %s to the cluster port of %s): nothing was done, try another node",
+		l.node.ID(), leader)
 }
 
 // run tries to connect for as long as there is a cut, until ctx ends. No request would show that the cut is over, since load balancers

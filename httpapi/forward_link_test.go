@@ -121,3 +121,14 @@ func TestAReadSaysThatTheLeaderIsUnreachable(t *testing.T) {
 		want(t, "with a silent one", r.via("GET", "sys/mounts", "root", ""), 503, "the cluster has no leader: nothing was done, try again")
 	})
 }
+
+func TestAFollowerWhoseReadsCannotConnectFailsItsCheck(t *testing.T) {
+	withLink(t, func(t *testing.T, r *linkRig) {
+		r.refuseConnections()
+		r.follower.change(func(n *node) { n.unreachable = true })
+		for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(time.Second) {
+			want(t, "a read", r.via("GET", "sys/mounts", "root", ""), 503, cannotConnect)
+		}
+		r.wantCut("after a minute of failed reads", true)
+	})
+}

@@ -189,9 +189,14 @@ func (cs *consistency) readIndex(ctx context.Context) (lease.Time, error) {
 			return now, err
 		}
 
+		unreachable := errors.Is(err, lease.ErrUnreachable)
+		if leader := cs.forward.link.node.LeaderID(); unreachable && leader != "" {
+			cs.forward.link.noteFailure(leader, err)
+		}
+
 		elections.noteUnreached()
 		if elections.now().After(deadline) || !wait.pause(ctx, changed) {
-			return 0, cs.forward.link.refusal(errors.Is(err, lease.ErrUnreachable))
+			return 0, cs.forward.link.refusal(unreachable)
 		}
 	}
 }
