@@ -55,6 +55,8 @@ func describeRestore(whyRewinds string) []string {
 		return []string{"leases and tokens keep their revocations and renewals. " +
 			"Those that were issued since the snapshot have ended, and the release destroys their credentials", wentBack}
 	}
-	return []string{"leases and tokens are rewound to the snapshot, because " + whyRewinds + ": tokens that were revoked since work again, " +
-		`and credentials that were issued since have no lease. After the release, "leasehold lease reconcile -fix" destroys those`, wentBack}
+
+	rewound := "leases and tokens are rewound to the snapshot, because " + whyRewinds + ": tokens that were revoked since work again, " +
+		`and credentials that were issued since have no lease. After the release, "leasehold lease reconcile -fix" destroys those`
+	return []string{rewound, wentBack}
 }

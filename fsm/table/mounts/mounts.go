@@ -33,7 +33,8 @@ type Table struct {
 // New returns a table with the root namespace alone, which records its mounts and namespaces in usage. Dropping them there is up to the
 // caller, since a mount that is removed may only be moving.
 func New(usage *table.Usage) Table {
-	return Table{byID: ordered.NewMap[string, *lease.Mount](), paths: make(map[string]string), byPath: ordered.NewMap[string, *lease.Mount](),
+	return Table{byID: ordered.NewMap[string, *lease.Mount](), byPath: ordered.NewMap[string, *lease.Mount](),
+		paths: make(map[string]string),
 		namespaces: ordered.NewMap[string, *Namespace](), nsPaths: ordered.NewMap[string, *Namespace](), usage: usage}
 }
 

@@ -96,8 +96,7 @@ func (r *release) extendLeases(ctx context.Context, c *client.Client, restore st
 		return nil
 	}
 
-	return &kit.Failure{Doing: "extending the leases", Err: err,
-		Outcome: "The hold was not released. With -extend=false it is, and leases end at the times that the snapshot has."}
+	return &kit.Failure{Doing: "extending the leases", Err: err, Outcome: "The hold was not released. -extend=false leaves this step out."}
 }
 
 // announce says what the release will do, and asks at a terminal. It returns the ID of the restore that it has described, or "" if no

@@ -85,7 +85,8 @@ so it cannot harm the credentials of the cluster that still runs.
 			asked = true
 			return describeSnapshot(at, file) + revocation.LeasesBelow(ctx, c, "", "in the cluster now")
 		}
-		question := "Go back to the snapshot, without those that were issued since?"
+		question := "If other members took the snapshot, or there was a rewind or a recovery since, revoked tokens work again.\n" +
+			"Go back to the snapshot, without the leases that were issued since?"
 		switch {
 		case options.Drill:
 			question = "Replace them, and everything else, and permanently make this cluster a drill?"
