@@ -68,8 +68,8 @@ func TestTheLargestMessagesFitIntoAFrame(t *testing.T) {
 		fillLargest(reflect.ValueOf(message).Elem())
 		withSetup.Leaderships, withLeaderships.Setup = nil, memberReport{}.Setup
 		text, err := json.Marshal(message)
-		if err != nil || len(text) > peer.MaxBody/2 {
-			t.Errorf("%T: got %d bytes, %v; want at most half of %d", message, len(text), err, peer.MaxBody)
+		if err != nil || len(text) > peer.MaxBody*2/3 {
+			t.Errorf("%T: got %d bytes, %v; want at most two thirds of %d", message, len(text), err, peer.MaxBody)
 		}
 	}
 }

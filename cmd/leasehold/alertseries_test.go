@@ -16,7 +16,7 @@ const otherProblems = `leasehold_problem{kind!~"disk_full|state_differs|certific
 	`memory_low|rotation_overdue|two_clusters|database_differs"}`
 
 // problemsThatFailCalls selects the kinds of problems with which a leader serves nobody.
-const problemsThatFailCalls = `leasehold_problem{kind=~"audit_down|not_storing|not_applying|no_seal_key|no_connections"}`
+const problemsThatFailCalls = `leasehold_problem{kind=~"audit_down|not_storing|not_applying|not_committing|no_seal_key|no_connections"}`
 
 // alertScenario causes the conditions that some alerts detect.
 type alertScenario struct {

@@ -34,7 +34,7 @@ type Table struct {
 // caller, since a mount that is removed may only be moving.
 func New(usage *table.Usage) Table {
 	return Table{byID: ordered.NewMap[string, *lease.Mount](), byPath: ordered.NewMap[string, *lease.Mount](),
-		paths: make(map[string]string),
+		paths:      make(map[string]string),
 		namespaces: ordered.NewMap[string, *Namespace](), nsPaths: ordered.NewMap[string, *Namespace](), usage: usage}
 }
 
