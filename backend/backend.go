@@ -366,6 +366,8 @@ type Destruction struct {
 	Now lease.Time
 	// Rollback means that the issuance did not complete. It only affects how the CallLog records the call.
 	Rollback bool
+	// Restored means that a restore has ended the lease, so that Store may be older than Internal.
+	Restored bool
 
 	// KeepData asks a target to only disable an object that owns data. A comparison sets it, since a restore may just have brought that
 	// data back. Destroy then succeeds, and says in Kept why the object stays and how to remove it.

@@ -176,6 +176,7 @@ func (r *run) destruction(l *lease.Lease, mount *lease.Mount, claim uint64) (*ba
 		Internal:     internal,
 		Store:        r.Secrets.Store(mount.ID),
 		Rollback:     l.Ending.Cause.Unfinished(),
+		Restored:     l.Ending.Cause == lease.CauseRestored,
 		Now:          r.Now(),
 	}, nil
 }

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/seal"
@@ -65,4 +68,43 @@ func TestARestoreThatWouldStrandCredentialsIsRefused(t *testing.T) {
 
 	s.says(0, "", "lease revoke -sync -prefix hooks/")
 	s.says(0, "keep their revocations", snapshotCommand+"restore "+backup)
+}
+
+// countingService starts a webhook service that counts its objects, and says of any other that it is gone. It returns the fields of a role.
+func countingService(t *testing.T) (fields string, objects *atomic.Int32) {
+	objects = new(atomic.Int32)
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/issue":
+			objects.Add(1)
+		case objects.Load() == 0:
+			w.WriteHeader(http.StatusGone)
+		default:
+			objects.Add(-1)
+		}
+		_, _ = w.Write([]byte("{}"))
+	}))
+	t.Cleanup(s.Close)
+
+	return " secret=correct-horse-battery-staple issue_url=" + s.URL + "/issue revoke_url=" + s.URL + "/revoke", objects
+}
+
+func TestANewerWebhookCredentialIsDestroyedAtItsOwnService(t *testing.T) {
+	s := newSite(t)
+	former, _ := countingService(t)
+	present, objects := countingService(t)
+	s.says(0, "", "secrets enable -path=hooks webhook")
+	s.says(0, "", "write hooks/config allowed_hosts=127.0.0.1")
+	s.says(0, "", "write hooks/roles/ci"+former)
+	backup := s.backUp()
+
+	s.says(0, "", "write hooks/roles/ci"+present)
+	id := s.says(0, `\S+`, "write -field=lease_id hooks/creds/ci ttl=1h")[0]
+	s.says(0, "the release destroys their credentials", snapshotCommand+"restore "+backup)
+	s.says(0, "", snapshotCommand+"release")
+	s.says(0, "", "lease revoke -sync "+id)
+
+	if objects.Load() != 0 {
+		t.Error("the lease is gone, and its credential still exists at the service")
+	}
 }

@@ -53,7 +53,8 @@ func describeRestore(whyRewinds string) []string {
 
 	if whyRewinds == "" {
 		return []string{"leases and tokens keep their revocations and renewals. " +
-			"Those that were issued since the snapshot have ended, and the release destroys their credentials", wentBack}
+			"Those that were issued since the snapshot have ended, and the release destroys their credentials",
+			"connections that have leases keep their present settings, and freezes stay", wentBack}
 	}
 
 	rewound := "leases and tokens are rewound to the snapshot, because " + whyRewinds + ": tokens that were revoked since work again, " +

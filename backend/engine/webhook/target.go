@@ -157,7 +157,9 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	if err != nil {
 		return err
 	}
-	if latest != nil {
+
+	// A restore may have taken the role back to a service that has never had this object, and would say that it is gone.
+	if latest != nil && (!d.Restored || latest.RevokeURL == k.Role.RevokeURL) {
 		k.Role = *latest
 	}
 
