@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/keylock"
@@ -13,6 +14,7 @@ import (
 
 const (
 	maxApart     = 64      // items of one batch that wait for targets at the same time
+	maxStray     = 16      // items that are faulty, or issue without a target, with which a batch may still be queued
 	workerMemory = 8 << 10 // about how many bytes the goroutine of such an item takes, even while its target has no place for it
 )
 
@@ -26,7 +28,7 @@ func (b *batch) waitingMemory(items int) int64 {
 	return int64(len(b.call.body)*bodyFactor + items*itemMemory + min(items, maxApart)*workerMemory)
 }
 
-// setAsideEarly finds room for a batch of which all items wait for targets, before any is admitted. It then takes little memory and needs
+// setAsideEarly finds room for a batch whose items wait for targets, before any is admitted. It then takes little memory and needs
 // no turn, so it can wait for the batches ahead of it. Other batches do not wait here, since that would delay their quick items.
 func (h *batchHandlers) setAsideEarly(b *batch, texts [][]byte) error {
 	owner, allWait := h.commonWaiter(b, texts)
@@ -40,28 +42,40 @@ func (h *batchHandlers) setAsideEarly(b *batch, texts [][]byte) error {
 	return nil
 }
 
-// commonWaiter reports whether all items may wait for targets, and either all or none of them issue. If so, it returns whom to charge. It
+// commonWaiter reports whether the items may wait for targets, and either all or none of them issue. If so, it returns whom to charge. It
 // only looks at the items: nothing is counted, granted or recorded.
 func (h *batchHandlers) commonWaiter(b *batch, texts [][]byte) (owner fair.Owner, allWait bool) {
 	p := h.pipeline
 	look := steps{(*call).readTarget, p.locate.resolve, p.findOwner, p.foreseeItem}
 
 	var it batchItem
+	var issuing, others, stray int // the items that wait and issue, that wait otherwise, and that lose nothing by a delay
 	for i, text := range texts {
-		issuedSoFar := it.call.slots.issues
 		it = batchItem{}
 		it.begin(b, i, text)
 
 		c := &it.call
-		if look.run(c) != nil || c.isAnonymous() || p.targetCalls.waitsFor(c) == "" || (i > 0 && c.slots.issues != issuedSoFar) {
+		isValid := look.run(c) == nil && !c.isAnonymous()
+		switch waits := isValid && p.targetCalls.waitsFor(c) != ""; {
+		case waits && c.slots.issues:
+			issuing++
+		case waits:
+			others++
+		case !isValid || it.operation == client.BatchIssue:
+			stray++
+		default:
+			return fair.Owner{}, false
+		}
+
+		if (issuing > 0 && others > 0) || stray > maxStray {
 			return fair.Owner{}, false
 		}
 	}
 
-	if owner = b.call.slots.owner; it.call.slots.issues {
+	if owner = b.call.slots.owner; issuing > 0 {
 		owner = owner.Issuing()
 	}
-	return owner, len(texts) > 0
+	return owner, issuing+others > stray
 }
 
 // setAside ends the turn of a batch whose items are about to wait for targets, and charges it for the memory that it keeps meanwhile. If

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,9 @@ import (
 )
 
 const issueAtTarget = `{"operation":"issue","path":"db/creds/r"}`
+
+// smallNode is the lowest memory limit that the benchmark of neighbours tries.
+const smallNode = 256 << 20
 
 // leaderWith returns another server of the leader, with a memory limit of which so much is in use.
 func (w *teams) leaderWith(limit, used uint64) *httpapi.Server {
@@ -146,12 +150,11 @@ func TestAnItemLargerThanARequestIsRefusedUndecoded(t *testing.T) {
 
 // Two teams renew at a database that hangs. The memory in use then rises by what their requests take, so the pool shrinks.
 func TestTheReserveSurvivesAPoolThatShrinks(t *testing.T) {
-	const limit = 256 << 20
 	synctest.Test(t, func(t *testing.T) {
 		var used atomic.Uint64
-		used.Store(limit / 4)
+		used.Store(smallNode / 4)
 		w := newTeams(t, 0)
-		node := newServer(w.node, func(cfg *httpapi.Config) { cfg.MemoryLimit, cfg.MemoryUsed = limit, used.Load })
+		node := newServer(w.node, func(cfg *httpapi.Config) { cfg.MemoryLimit, cfg.MemoryUsed = smallNode, used.Load })
 
 		second := w.addTeam("second")
 		login := func(team, token string) string { return w.call("GET", team+"/db/creds/r", token, "").str("lease_id") }
@@ -192,6 +195,98 @@ func TestBatchesThatHaveWaitedDeliverAllTheirResults(t *testing.T) {
 		for i, batch := range batches {
 			if issued := strings.Count((<-batch).text, `{"status":200,`); issued != 1200 {
 				t.Errorf("batch %d has issued %d leases, want all 1,200", i, issued)
+			}
+		}
+	})
+}
+
+func TestAHangingTargetLeavesRoomForItsTeamsOtherTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var used atomic.Uint64
+		used.Store(smallNode / 4)
+		w := newTeams(t, 0)
+		node := newServer(w.node, func(cfg *httpapi.Config) { cfg.MemoryLimit, cfg.MemoryUsed = smallNode, used.Load })
+
+		want(t, "a mount", w.root("POST", "loud/sys/mounts/healthy", `{"type":"fake"}`), 204)
+		sick := w.call("GET", "loud/db/creds/r", w.loud, "").str("lease_id")
+		healthy := w.call("GET", "loud/healthy/creds/r", w.loud, "").str("lease_id")
+
+		defer w.background.Wait()
+		defer w.Fake.Hang(fake.Renew)()
+		for range 32 {
+			w.start(node, "POST", "loud/sys/leases/batch", w.loud, renewals(1000, sick))
+		}
+		used.Add(uint64(httpapi.InFlight(node)) / 2)
+
+		// The fake hangs for all mounts, so any response is a refusal.
+		if done := w.start(node, "PUT", "loud/sys/leases/renew", w.loud, `{"lease_id":"`+healthy+`"}`); len(done) > 0 {
+			t.Errorf("a renewal at the other target: got %s", (<-done).text)
+		}
+	})
+}
+
+func TestABulkIssuanceLeavesRoomForSingleCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTeams(t, 0)
+		node := w.leaderWith(smallNode, smallNode/2)
+
+		defer w.background.Wait()
+		defer w.Fake.Hang(fake.Create)()
+		for range 12 {
+			w.start(node, "POST", "loud/sys/leases/batch", w.loud, batchOf(1000, issueAtTarget))
+		}
+
+		if done := w.start(node, "GET", "loud/db/creds/r", w.loud, ""); len(done) > 0 {
+			t.Errorf("with %d calls at the target, a single one gets %s", w.Fake.Running(""), (<-done).text)
+		}
+	})
+}
+
+// Renewals hold the pool for a second. No issuance ends meanwhile, whose release would serve the queue.
+func TestAQueuedBatchBeginsWhenThePoolIsFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTeams(t, 0)
+		node := w.leaderWith(smallNode, smallNode/100*60)
+		login := w.call("GET", "loud/db/creds/r", w.loud, "").str("lease_id")
+
+		defer w.background.Wait()
+		defer w.Fake.Hang(fake.Create)()
+		heal := w.Fake.Hang(fake.Renew)
+		for range 16 {
+			w.start(node, "POST", "loud/sys/leases/batch", w.loud, renewals(1000, login))
+		}
+		for range 2 {
+			w.start(node, "POST", "loud/sys/leases/batch", w.loud, batchOf(1000, issueAtTarget))
+		}
+		w.start(node, "POST", "quiet/sys/leases/batch", w.quiet, batchOf(2000, `{"operation":"issue","path":"db/creds/quiet"}`))
+
+		time.Sleep(time.Second)
+		heal()
+		time.Sleep(5 * time.Second)
+
+		isQuiet := func(c fake.Call) bool { return strings.Contains(c.LeaseID, "creds/quiet") }
+		if !slices.ContainsFunc(w.Fake.Calls(fake.Create), isQuiet) {
+			t.Errorf("no item of the quiet team has reached its target, with %d MiB in flight", httpapi.InFlight(node)>>20)
+		}
+	})
+}
+
+func TestAFewStrayItemsDoNotCostABatchItsIssuances(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTeams(t, 0)
+		node := w.leaderWith(64<<20, 40<<20)
+		heal := w.Fake.Hang(fake.Create)
+
+		items := `{"operation":"issue","path":"locks/a"},{"operation":"issue","path":"none/a"}` + strings.Repeat(","+issueAtTarget, 499)
+		var batches []<-chan reply
+		for range 12 {
+			batches = append(batches, w.start(node, "POST", "loud/sys/leases/batch", w.loud, batchOf(1, items)))
+		}
+		heal()
+
+		for i, batch := range batches {
+			if issued := strings.Count((<-batch).text, `{"status":200,`); issued != 500 {
+				t.Errorf("batch %d has issued %d leases, want 500", i, issued)
 			}
 		}
 	})

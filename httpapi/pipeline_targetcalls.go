@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
@@ -18,6 +19,8 @@ const (
 	// maxOlder is the limit for calls between this node and one of an older release. Such a node has 512 connections for forwarding, and
 	// 1,024 as the leader.
 	maxOlder = 384
+	// targetCallShare lowers them on a small node: the calls may take the node's memory divided by this number.
+	targetCallShare = 8
 )
 
 // multiplexes returns a function that reports whether a member accepts many forwarded requests on one connection.
@@ -46,8 +49,10 @@ type targetCalls struct {
 }
 
 func newTargetCalls(cfg *Config, inFlight *fair.Pool) *targetCalls {
+	// If a limit shrank with the pool, a target that hangs could be left holding all of it.
 	limit := func(calls int64) *fair.Limit {
-		return fair.New(fair.Config{Size: calls * waiterMemory, PartMayGrow: fair.ProtectTargets, Pool: inFlight})
+		size := min(calls*waiterMemory, int64(cmp.Or(cfg.MemoryLimit, assumedMemory))/targetCallShare)
+		return fair.New(fair.Config{Size: size, PartMayGrow: fair.ProtectTargets, Pool: inFlight, KeepsSize: true})
 	}
 	return &targetCalls{
 		node: cfg.Node, state: cfg.State, engines: cfg.Core.Router,
@@ -71,6 +76,11 @@ func (t *targetCalls) admit(c *call) error {
 	// A refusal would tell a caller without a valid token that the namespace and the mount exist. Its call never reaches the target.
 	if c.isAnonymous() {
 		return nil
+	}
+
+	// Items count apart from single calls, which cannot wait for a place, and would never find one beside them.
+	if c.item != nil {
+		key += " in a batch"
 	}
 
 	var share *fair.Share

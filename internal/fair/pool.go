@@ -1,6 +1,12 @@
 package fair
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+)
+
+// lookInterval is how often a request that waits checks whether the pool has room again.
+const lookInterval = 250 * time.Millisecond
 
 // keptShare divides the size of a pool to give what each of its limits keeps whatever the others hold: once as its size, and once as its
 // reserve.
@@ -20,14 +26,16 @@ func NewPool(size func() int64) *Pool { return &Pool{size: size} }
 // Used returns how much all its limits hold.
 func (p *Pool) Used() int64 { return p.used.Load() }
 
-// refit sets the size and the reserve of a limit to what its pool has for it now. Nothing tells a limit that its pool has more again. That
-// is not needed, because a request waits only while others hold shares of the same limit, whose end has it look again.
+// followsPool reports whether a limit's size depends on a pool.
+func (l *Limit) followsPool() bool { return l.cfg.Pool != nil && !l.cfg.KeepsSize }
+
+// refit sets the size and the reserve of a limit to what its pool has for it now.
 func (l *Limit) refit() {
-	pool := l.cfg.Pool
-	if pool == nil || l.cfg.KeepsSize {
+	if !l.followsPool() {
 		return
 	}
 
+	pool := l.cfg.Pool
 	whole := pool.size()
 	kept := max(whole/keptShare, 1)
 	heldByOthers := pool.Used() - l.used - l.reserved

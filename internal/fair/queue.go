@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 )
 
 // waiter is a request that waits for its share.
@@ -30,10 +31,8 @@ func (l *Limit) Acquire(ctx context.Context, owner Owner, amount int64) (*Share,
 	l.serve()
 	l.mu.Unlock()
 
-	select {
-	case <-w.granted:
+	if l.await(ctx, w) {
 		return s, nil
-	case <-ctx.Done():
 	}
 
 	// The share may have been granted meanwhile. In both cases its release lets the next request have its turn.
@@ -42,6 +41,28 @@ func (l *Limit) Acquire(ctx context.Context, owner Owner, amount int64) (*Share,
 	l.mu.Unlock()
 	s.Release()
 	return nil, ctx.Err()
+}
+
+// await reports whether a waiter gets its share before ctx ends.
+func (l *Limit) await(ctx context.Context, w *waiter) bool {
+	// Nothing tells a limit that its pool has more again, so its waiters look.
+	var look <-chan time.Time
+	if l.followsPool() {
+		look = time.Tick(lookInterval)
+	}
+
+	for {
+		select {
+		case <-w.granted:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-look:
+			l.mu.Lock()
+			l.serve()
+			l.mu.Unlock()
+		}
+	}
 }
 
 // enqueue puts a waiter at the end of its part's queue. A part or an account that did not wait yet goes to the end of its queue too.
