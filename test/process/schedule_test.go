@@ -70,7 +70,7 @@ func TestScheduledSnapshots(t *testing.T) {
 	}
 
 	c.must(204, next, "PUT", "sys/leases/revoke", `{"lease_id":"`+id+`","sync":true}`)
-	if out, err := c.cli(next, "operator", "raft", "snapshot", "restore", backup); err != nil {
+	if out, err := c.cli(next, "operator", "raft", "snapshot", "restore", "-rewind", backup); err != nil {
 		t.Fatalf("restore: %v: %s", err, out)
 	}
 	c.script("start", fmt.Sprint(leader))

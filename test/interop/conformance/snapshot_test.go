@@ -55,8 +55,8 @@ func unpack(t *testing.T, archive string) map[string]string {
 }
 
 // TestClientsSnapshotRestore: both clients save a snapshot and restore it on three nodes, through any node. Leases that were
-// revoked after the snapshot exist again, and later ones are gone. All nodes hold back every destruction until an operator
-// releases it. A damaged snapshot changes nothing. (S23, T11)
+// revoked after the snapshot stay revoked, and later ones are gone. All nodes hold back every destruction until an operator
+// releases it. A damaged snapshot changes nothing. (S23, S33, T11)
 func TestClientsSnapshotRestore(t *testing.T) {
 	path := mount(t, "lease", nil)
 	withEach(t, func(t *testing.T, at func(int) sdk) {
@@ -64,15 +64,10 @@ func TestClientsSnapshotRestore(t *testing.T) {
 		for _, force := range []bool{false, true} {
 			base := path + "/" + unique("saved")
 			kept := s(at(1).Write(base+"/kept", map[string]any{"ttl": "1h"})).LeaseID
-			var short string
+			revoked := s(at(1).Write(base+"/revoked", map[string]any{"ttl": "1h"})).LeaseID
 			var archive strings.Builder
-			eventually(t, "a snapshot is saved before a short lease ends", func() bool {
-				short = s(at(1).Write(base+"/short", map[string]any{"ttl": "1s"})).LeaseID
-				archive.Reset()
-				ok(t, at(2).Snapshot(&archive))
-				return !gone(t, short)
-			})
-			ok(t, at(3).Revoke(kept))
+			ok(t, at(2).Snapshot(&archive))
+			ok(t, at(3).Revoke(revoked))
 			later := s(at(1).Write(base+"/later", map[string]any{"ttl": "1h"})).LeaseID
 
 			damaged := archive.String()[:archive.Len()/2]
@@ -80,21 +75,16 @@ func TestClientsSnapshotRestore(t *testing.T) {
 			if _, err := at(3).Lookup(later); err != nil {
 				t.Errorf("after a damaged snapshot was refused: %v", err)
 			}
-			eventually(t, "the short lease ends", func() bool {
-				_, err := at(1).Lookup(short)
-				return err != nil
-			})
 
 			ok(t, at(3).RestoreSnapshot(strings.NewReader(archive.String()), force))
 			for node := 1; node <= 3; node++ {
-				if _, err := at(node).Lookup(kept); err != nil {
-					t.Errorf("node %d: the lease of the snapshot: %v", node, err)
+				for _, id := range []string{revoked, later} {
+					_, err := at(node).Lookup(id)
+					refused(t, at(node), err, 400)
 				}
-				_, err := at(node).Lookup(later)
-				refused(t, at(node), err, 400)
-				found := s(at(node).Lookup(short)) // the lease has ended, but is not revoked while the state is held
+				found := s(at(node).Lookup(kept))
 				if len(found.Warnings) == 0 || !strings.Contains(found.Warnings[0], "a snapshot was restored") {
-					t.Errorf("node %d: the lease that has ended, held: %+v, want a warning", node, found)
+					t.Errorf("node %d: the lease that was kept: %+v, want a warning of the hold", node, found)
 				}
 				if hold := s(at(node).Read("sys/storage/raft/hold")); hold.Data["held"] != true {
 					t.Errorf("node %d: hold %v", node, hold.Data)
@@ -103,12 +93,10 @@ func TestClientsSnapshotRestore(t *testing.T) {
 			if preview := s(at(1).Read("sys/storage/raft/hold/preview")); preview.Data["hold"] == nil {
 				t.Errorf("the preview of the release: %v", preview.Data)
 			}
+
+			s(at(1).Write("sys/leases/renew", map[string]any{"lease_id": kept, "increment": 1}))
 			ok(t, at(2).Delete("sys/storage/raft/hold"))
-			eventually(t, "released, the lease that has ended is swept", func() bool {
-				_, err := at(1).Lookup(short)
-				return err != nil && at(1).Status(err) == 400
-			})
-			ok(t, at(1).Revoke(kept))
+			eventually(t, "released, the lease that has ended is swept", func() bool { return gone(t, kept) })
 		}
 	})
 }
