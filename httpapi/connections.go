@@ -1,9 +1,13 @@
 package httpapi
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/netutil"
@@ -11,16 +15,71 @@ import (
 	"github.com/leasehold/leasehold/internal/health"
 )
 
+// A crowd can be accepted much faster than it is served, and waits more cheaply in the kernel's queue. So a crowded node accepts only
+// maxUnanswered connections at a time. One that has no response after unansweredTime no longer counts, because it probably waits for a lock
+// or a target.
+const (
+	maxUnanswered  = 128
+	unansweredTime = 250 * time.Millisecond
+)
+
+// connBudget keeps the connections of a port within a node's memory. It is safe for concurrent use.
+type connBudget struct {
+	crowd int64 // with more connections than this, the node is crowded
+	most  int64 // further ones are not accepted
+
+	open, busy atomic.Int64  // kept up to date by the port
+	unanswered chan struct{} // has an element for each connection that counts towards maxUnanswered
+}
+
+// newConnBudget takes the node's memory in bytes, or 0 if that is unknown. The node is crowded when connections take a quarter of it.
+func newConnBudget(memory uint64) *connBudget {
+	quarter := int64(cmp.Or(memory, assumedMemory)) / 4 / waiterMemory
+	return &connBudget{
+		crowd:      min(quarter, maxConns-maxConns/8),
+		most:       min(3*quarter, maxConns),
+		unanswered: make(chan struct{}, maxUnanswered),
+	}
+}
+
+// unansweredKey is in the context of a connection that has come to a crowded node. Its value is the timer for unansweredTime.
+type unansweredKey struct{}
+
+// admit returns the context for a new connection. It may block, so that no further one is accepted.
+func (b *connBudget) admit(ctx context.Context) context.Context {
+	if b.open.Load() < b.crowd {
+		return ctx
+	}
+
+	b.unanswered <- struct{}{}
+	return context.WithValue(ctx, unansweredKey{}, time.AfterFunc(unansweredTime, func() { <-b.unanswered }))
+}
+
+// answer notes that a request gets a response with this status, and reports whether its connection is to be closed after that.
+func (b *connBudget) answer(ctx context.Context, status int) (isLast bool) {
+	if timer, ok := ctx.Value(unansweredKey{}).(*time.Timer); ok && timer.Stop() {
+		<-b.unanswered
+	}
+
+	// Callers that are refused lose their connections first, so that the others need not queue behind them for each call.
+	open := b.open.Load()
+	if status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable {
+		return open > b.crowd/2
+	}
+	return open > b.crowd && open-b.busy.Load() > b.crowd/2
+}
+
 // clientListener limits the number of client connections: others wait in the kernel's queue. It also notices when it can accept none.
 // Prometheus would not, because it keeps its connection open.
 type clientListener struct {
 	net.Listener
+	conns  *connBudget
 	now    func() time.Time
 	failed health.Recent
 }
 
-func newClientListener(l net.Listener, now func() time.Time) *clientListener {
-	return &clientListener{Listener: netutil.LimitListener(l, maxConns), now: now}
+func newClientListener(l net.Listener, conns *connBudget, now func() time.Time) *clientListener {
+	return &clientListener{Listener: netutil.LimitListener(l, int(conns.most)), conns: conns, now: now}
 }
 
 // Accept implements net.Listener.
@@ -32,11 +91,11 @@ func (l *clientListener) Accept() (net.Conn, error) {
 	return conn, err
 }
 
-// check returns an error if new clients cannot connect, given the number of open connections.
-func (l *clientListener) check(open int64) error {
+// check returns an error if new clients cannot connect.
+func (l *clientListener) check() error {
 	// A node at its limit accepts a connection for each one that ends, so the number is often just below it.
-	if open >= maxConns-maxConns/100 {
-		return fmt.Errorf("%d of at most %d connections are open", open, maxConns)
+	if open, most := l.conns.open.Load(), l.conns.most; open >= most-most/100 {
+		return fmt.Errorf("%d of at most %d connections are open", open, most)
 	}
 	return l.failed.Check(l.now())
 }

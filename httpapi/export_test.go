@@ -98,12 +98,21 @@ func BodyBudget(s *Server) int64 {
 
 // InFlight returns the bytes that all requests hold of the node's budget.
 func InFlight(s *Server) int64 {
-	t := s.pipeline.targetCalls
-	return BodyBudget(s) + ResponseBudget(s) + t.served.Used() + t.forwarded.Used() + t.older.Used()
+	r, t := s.pipeline.running, s.pipeline.targetCalls
+	return r.uncounted.Load() + r.limit.Used() + BodyBudget(s) + ResponseBudget(s) + t.served.Used() + t.forwarded.Used() + t.older.Used()
 }
 
 // WaiterMemory is what a call is charged while it waits for a lock.
 const WaiterMemory = waiterMemory
+
+// UncountedMemory is what running calls take before their limit counts them.
+const UncountedMemory = uncountedMemory
+
+// These say how a crowded node accepts connections.
+const (
+	MaxUnanswered  = maxUnanswered
+	UnansweredTime = unansweredTime
+)
 
 // FillWaitsForLocks takes all the waits for locks that a tenant can have by itself.
 func FillWaitsForLocks(s *Server, tenant string) {
@@ -158,7 +167,9 @@ const (
 const MaxConns = maxConns
 
 // LimitConnections returns the listener with which a server takes the connections of clients.
-func LimitConnections(l net.Listener) net.Listener { return newClientListener(l, time.Now) }
+func LimitConnections(l net.Listener) net.Listener {
+	return newClientListener(l, newConnBudget(0), time.Now)
+}
 
 // These are the limits for streams.
 const (

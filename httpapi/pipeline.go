@@ -103,6 +103,7 @@ type pipeline struct {
 	authenticate *authenticator
 	authorize    *authorizer
 	audit        *auditor
+	running      *runningCalls
 	targetCalls  *targetCalls
 	waiting      *waitingCalls
 	limits       *rateLimiter
@@ -111,7 +112,7 @@ type pipeline struct {
 }
 
 // newPipeline builds the steps and puts them in order. It cannot serve requests until installRoutes has given it the route table.
-func newPipeline(cfg *Config, m *metrics) *pipeline {
+func newPipeline(cfg *Config, m *metrics, conns *connBudget) *pipeline {
 	forward := newForwarder(cfg.Node, multiplexes(cfg.State), cfg.Now, cfg.Log, cfg.ForwardHold)
 	forward.link.awake = cfg.Awake
 	forward.readAhead = readAheadFor(cfg.MemoryLimit)
@@ -121,7 +122,7 @@ func newPipeline(cfg *Config, m *metrics) *pipeline {
 	}
 
 	locate := &locator{state: cfg.State, engines: cfg.Core.Router, barrier: cfg.Core.Barrier}
-	inFlight := newInFlight(cfg)
+	inFlight := newInFlight(cfg, conns)
 	bodies := newBodyBudget(cfg, inFlight)
 	p := &pipeline{
 		node:              cfg.Node,
@@ -145,6 +146,7 @@ func newPipeline(cfg *Config, m *metrics) *pipeline {
 		},
 		authorize:   newAuthorizer(cfg.State, cfg.Core.Router, cfg.Log, cfg.MemoryLimit),
 		audit:       &auditor{devices: cfg.Audit, state: cfg.State, stored: cfg.Core.AuditDevices, log: cfg.Log, metrics: m},
+		running:     newRunningCalls(cfg, inFlight),
 		targetCalls: newTargetCalls(cfg, inFlight),
 		waiting:     newWaitingCalls(bodies),
 		bodies:      bodies,
@@ -164,6 +166,7 @@ func newPipeline(cfg *Config, m *metrics) *pipeline {
 	p.arrival = steps{
 		(*call).readWrapping,
 		p.bodies.receive,
+		p.running.admit,
 		p.bodies.admit,
 		(*call).readParams,
 		p.foreseeRequest,
@@ -203,6 +206,7 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 
 	begin := p.now()
 	defer c.end()
+	defer p.running.leave(c)
 	defer p.budget.release(c)
 	defer func() {
 		if fault := recover(); fault != nil {

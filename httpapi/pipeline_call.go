@@ -93,6 +93,9 @@ type callSlots struct {
 	// destination is the namespace into which the call is going to follow its lease or token; nil if it stays, or has arrived.
 	destination *route.Namespace
 
+	// running is the call's share of runningCalls; nil if it has none. uncounted is what it takes there without a share, in bytes.
+	running   *fair.Share
+	uncounted int64
 	// response is the call's share of responseBudget; nil if it has none.
 	response *fair.Share
 	// body is the memory that the call holds in bodyBudget while it arrives or waits; nil if it needs none.

@@ -62,7 +62,7 @@ func newResponseBudget(memoryLimit uint64, inFlight *fair.Pool) *responseBudget 
 
 	// Responses keep their size in a full pool, or the batches that fill it could not deliver what they have waited for.
 	return &responseBudget{
-		bytes:    fair.New(fair.Config{Size: size, Pool: inFlight, KeepsSize: true}),
+		bytes:    fair.New(fair.Config{Size: size, Pool: inFlight, Keeps: size}),
 		building: fair.New(fair.Config{Size: turns}),
 		cpu:      newCPUTurns(),
 	}

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
@@ -52,7 +53,7 @@ func newTargetCalls(cfg *Config, inFlight *fair.Pool) *targetCalls {
 	// If a limit shrank with the pool, a target that hangs could be left holding all of it.
 	limit := func(calls int64) *fair.Limit {
 		size := min(calls*waiterMemory, int64(cmp.Or(cfg.MemoryLimit, assumedMemory))/targetCallShare)
-		return fair.New(fair.Config{Size: size, PartMayGrow: fair.ProtectTargets, Pool: inFlight, KeepsSize: true})
+		return fair.New(fair.Config{Size: size, PartMayGrow: fair.ProtectTargets, Pool: inFlight, Keeps: size})
 	}
 	return &targetCalls{
 		node: cfg.Node, state: cfg.State, engines: cfg.Core.Router,
@@ -92,7 +93,7 @@ func (t *targetCalls) admit(c *call) error {
 	if share == nil {
 		return keylock.ErrTooManyCalls
 	}
-	c.slots.waitCounted = true
+	c.countAsWaiting()
 	c.atEnd(share.Release)
 	return nil
 }

@@ -17,8 +17,7 @@ const (
 	reservedWaiting = maxConns / 16
 )
 
-// waiterMemory is about how much memory a call keeps while it waits for a lock or a target, with its connection and its goroutines, in
-// bytes.
+// waiterMemory is about how much memory a call keeps while it waits, with its connection and its goroutines, in bytes.
 const waiterMemory = 32 << 10
 
 var (
@@ -72,8 +71,14 @@ func (w *waitingCalls) admit(c *call) error {
 	}
 	c.atEnd(memory.Release)
 
-	c.slots.waitCounted = true
+	c.countAsWaiting()
 	return nil
+}
+
+// countAsWaiting notes that a limit for calls that wait has taken over the charge for a call's memory.
+func (c *call) countAsWaiting() {
+	c.slots.waitCounted = true
+	c.pipeline.running.leave(c)
 }
 
 // asksToWait reports whether a call asks for a wait, at a path whose engine supports that.

@@ -19,14 +19,14 @@ type port struct {
 	listener net.Listener
 	closing  atomic.Bool   // set by stopAccepting
 	served   chan struct{} // closed when no further connection is accepted
-	open     atomic.Int64  // the number of open connections
+	conns    *connBudget
 
 	mu   sync.Mutex            // guards busy
 	busy map[net.Conn]struct{} // the connections that are serving a request, or have not had their first one
 }
 
-func newPort(server *http.Server, l net.Listener) *port {
-	p := &port{server: server, listener: l, served: make(chan struct{}), busy: make(map[net.Conn]struct{})}
+func newPort(server *http.Server, l net.Listener, conns *connBudget) *port {
+	p := &port{server: server, listener: l, conns: conns, served: make(chan struct{}), busy: make(map[net.Conn]struct{})}
 	server.ConnState = p.track
 	return p
 }
@@ -65,13 +65,13 @@ func (p *port) close(ctx context.Context) error {
 	return nil
 }
 
-// track keeps open and busy up to date. net/http calls it whenever the state of a connection changes.
+// track keeps conns and busy up to date. net/http calls it whenever the state of a connection changes.
 func (p *port) track(conn net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
-		p.open.Add(1)
+		p.conns.open.Add(1)
 	case http.StateClosed, http.StateHijacked:
-		p.open.Add(-1)
+		p.conns.open.Add(-1)
 	}
 
 	p.mu.Lock()
@@ -82,6 +82,7 @@ func (p *port) track(conn net.Conn, state http.ConnState) {
 	} else {
 		delete(p.busy, conn)
 	}
+	p.conns.busy.Store(int64(len(p.busy)))
 }
 
 func (p *port) isBusy() bool {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"sync"
@@ -36,7 +37,7 @@ const (
 	writeTimeout   = 60 * time.Second
 	idleTimeout    = 120 * time.Second
 	maxHeaderBytes = 32 << 10
-	maxConns       = 16384 // connections of clients; the peer port has its own limit
+	maxConns       = 16384 // connections of clients, on a large node; the peer port has its own limit
 )
 
 // These are the time limits for a request. slowTimeout is for routes that are marked as slow, most of which wait for targets.
@@ -131,6 +132,7 @@ type Server struct {
 	problems *health.Problems
 	awake    *awake.Clock
 
+	conns         *connBudget
 	pipeline      *pipeline
 	leading       leadingSince // when this node's leadership was first noticed
 	draining      atomic.Bool  // set by Drain
@@ -172,7 +174,8 @@ func New(cfg Config) *Server {
 	}
 
 	s := &Server{node: cfg.Node, now: cfg.Now, log: cfg.Log, tls: cfg.TLS, problems: cfg.Problems, awake: cfg.Awake}
-	s.pipeline = newPipeline(&cfg, newMetrics(cfg.Metrics))
+	s.conns = newConnBudget(cfg.MemoryLimit)
+	s.pipeline = newPipeline(&cfg, newMetrics(cfg.Metrics), s.conns)
 	registerStreamMetrics(cfg.Metrics, s.pipeline.forward.streams.count)
 	s.installRoutes(&cfg)
 
@@ -211,7 +214,7 @@ func (s *Server) newEcho(peer bool) *echo.Echo {
 		// Whether a client should connect again depends on the status, so it is decided just before the header is written.
 		if !peer {
 			w.Before(func() {
-				if s.sheds(w.Status) {
+				if s.conns.answer(r.Context(), w.Status) || s.sheds(w.Status) {
 					w.Header()["Connection"] = valueClose
 				}
 			})
@@ -249,17 +252,17 @@ func (s *Server) Open(api, peers net.Listener) {
 	s.wg.Go(func() { s.pipeline.limits.exchange(ctx) })
 
 	// cork belongs below TLS, where it joins the encrypted writes.
-	limited := newClientListener(api, s.now)
+	limited := newClientListener(api, s.conns, s.now)
 	api = limited
 	if s.tls != nil {
 		api = tls.NewListener(cork.Listener{Listener: api}, s.tls)
 	}
-	clients := s.listen(api, s.clientHandler)
-	s.clients = clients
-	s.problems.Watch(health.NoConnections, func() error { return limited.check(clients.open.Load()) })
+	s.clients = s.listen(api, s.clientHandler, s.conns)
+	s.problems.Watch(health.NoConnections, limited.check)
 
 	if peers != nil {
-		s.peers = s.listen(peers, s.peerHandler)
+		// The peer port has its own limits, and keeps all its connections.
+		s.peers = s.listen(peers, s.peerHandler, &connBudget{crowd: math.MaxInt64})
 	}
 }
 
@@ -312,12 +315,12 @@ func (s *Server) watchLeader(ctx context.Context) {
 	}
 }
 
-// listen serves the connections of a listener in the background.
-func (s *Server) listen(l net.Listener, h http.Handler) *port {
+// listen serves the connections of a listener in the background, and counts them in conns.
+func (s *Server) listen(l net.Listener, h http.Handler, conns *connBudget) *port {
 	server := &http.Server{
 		Handler:           h,
 		BaseContext:       func(net.Listener) context.Context { return awake.NewContext(context.Background(), s.awake) },
-		ConnContext:       cork.ConnContext,
+		ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return conns.admit(cork.ConnContext(ctx, c)) },
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,
@@ -329,7 +332,7 @@ func (s *Server) listen(l net.Listener, h http.Handler) *port {
 		HTTP2: &http.HTTP2Config{MaxEncoderHeaderTableSize: 1},
 	}
 
-	p := newPort(server, l)
+	p := newPort(server, l, conns)
 	s.wg.Go(func() {
 		if err := p.serve(); err != nil {
 			s.log.Error("listener ended", "addr", l.Addr().String(), "err", err)

@@ -14,8 +14,9 @@ type Config struct {
 	PartMayGrow func(held, left, total int64) bool
 	// Pool, unless it is nil, lowers Size and Reserve to what it has left for this limit.
 	Pool *Pool
-	// KeepsSize exempts the limit from that. What it holds still leaves less for the other limits of the pool.
-	KeepsSize bool
+	// Keeps is how much of Size the limit has however little the pool has left, with a quarter as much of Reserve. What it holds still
+	// leaves less for the other limits of the pool.
+	Keeps int64
 }
 
 // NoReserve is the Config.Reserve of a resource whose turns are short, and of which there is not one more to give.

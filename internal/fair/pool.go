@@ -27,7 +27,7 @@ func NewPool(size func() int64) *Pool { return &Pool{size: size} }
 func (p *Pool) Used() int64 { return p.used.Load() }
 
 // followsPool reports whether a limit's size depends on a pool.
-func (l *Limit) followsPool() bool { return l.cfg.Pool != nil && !l.cfg.KeepsSize }
+func (l *Limit) followsPool() bool { return l.cfg.Pool != nil && l.cfg.Keeps < l.cfg.Size }
 
 // refit sets the size and the reserve of a limit to what its pool has for it now.
 func (l *Limit) refit() {
@@ -40,10 +40,10 @@ func (l *Limit) refit() {
 	kept := max(whole/keptShare, 1)
 	heldByOthers := pool.Used() - l.used - l.reserved
 
-	l.size = min(l.cfg.Size, max(whole-heldByOthers, kept))
+	l.size = min(l.cfg.Size, max(whole-heldByOthers, kept, l.cfg.Keeps))
 
 	// A reserve that is in use does not shrink, or those who came first would have all of it.
-	if reserve := min(l.cfg.Reserve, kept); reserve > l.reserve || l.reserved == 0 {
+	if reserve := min(l.cfg.Reserve, max(kept, l.cfg.Keeps/4)); reserve > l.reserve || l.reserved == 0 {
 		l.reserve = reserve
 	}
 }

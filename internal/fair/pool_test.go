@@ -35,6 +35,17 @@ func TestLimitsShareAPoolAndEachKeepsAReserve(t *testing.T) {
 	}
 }
 
+func TestALimitKeepsWhatItIsPromisedInAnEmptyPool(t *testing.T) {
+	limit := fair.New(fair.Config{Size: 600, Keeps: 200, Pool: fair.NewPool(func() int64 { return 8 })})
+
+	if got := len(takeAll(limit, tenant("loud"))); got != 200 {
+		t.Errorf("the loud tenant got %d, want 200", got)
+	}
+	if got := len(takeAll(limit, tenant("quiet"))); got != 25 {
+		t.Errorf("the quiet tenant got %d, want half of a reserve of 50", got)
+	}
+}
+
 func TestAPartThatMayNotGrowWaitsAndHoldsUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := &queue{t: t, limit: fair.New(fair.Config{Size: 100, PartMayGrow: fair.ProtectTargets})}
