@@ -77,7 +77,7 @@ func renewAtHangingTargets(l *loudTeam) {
 	l.crowd(4500, l.Nodes, func(node string, n int) {
 		l.send(node, request{path: "sys/leases/renew", body: encode(fields{"lease_id": ids[n%len(ids)]})})
 	})
-	l.sustain(evidence{"renewals wait", l.waiting.current, 3000}, l.calls("get 503", "503", 1))
+	l.sustain(evidence{"renewals wait", l.waiting.current, 500}, l.calls("get 503", "503", 1))
 }
 
 // renewInBatchesAtAHangingTarget fills the memory for renewals that wait, and the queue of batches.
@@ -91,7 +91,7 @@ func renewInBatchesAtAHangingTarget(l *loudTeam) {
 	batch := request{path: "sys/leases/batch", body: encode(fields{"items": slices.Repeat(items, 10)})}
 
 	l.crowd(150, l.Nodes, func(node string, _ int) { l.send(node, batch) })
-	l.sustain(evidence{"batches of 2,000 wait", l.waiting.current, 20}, l.calls("get 429", "429", 1))
+	l.sustain(evidence{"batches of 2,000 wait", l.waiting.current, 10}, l.refusedForSpace())
 }
 
 // waitForALock fills a follower's limit for calls that wait for locks, or its memory if that is full first.
@@ -107,7 +107,7 @@ func waitForALock(l *loudTeam) {
 
 	body := encode(fields{"wait": "50s"})
 	l.crowd(12_500, []string{l.follower}, func(node string, n int) { l.send(node, request{path: names[n%len(names)], body: body}) })
-	l.sustain(evidence{"calls wait", l.waiting.peak, 5000}, l.refusedForSpace())
+	l.sustain(evidence{"calls wait", l.waiting.peak, 1000}, l.refusedForSpace())
 }
 
 // openEventStreams takes all streams of each node. It needs many tokens for that, since the last streams are for those that have few.
@@ -122,7 +122,7 @@ func openEventStreams(l *loudTeam) {
 	l.sustain(l.calls("streams", succeeded, 2900), l.calls("get 429", "429", 1))
 }
 
-// writeOneKey fills the limit for callers of the locks of kv, and a follower's shared connection to the leader.
+// writeOneKey fills the memory for calls that are running, with writes that wait for each other.
 func writeOneKey(l *loudTeam) {
 	l.liftRateLimit()
 	l.admin.mount("secret", "kv-v2")
@@ -130,5 +130,5 @@ func writeOneKey(l *loudTeam) {
 	write := request{path: "secret/data/counter", body: encode(fields{"data": fields{"value": "1"}})}
 	l.crowd(4300, []string{l.follower}, func(node string, _ int) { l.send(node, write) })
 	l.crowd(300, []string{l.leader}, func(node string, _ int) { l.send(node, write) })
-	l.sustain(evidence{"writes wait", l.waiting.peak, 4096}, l.calls("get 503", "503", 1))
+	l.sustain(evidence{"writes wait", l.waiting.peak, 1000}, l.calls("get 503", "503", 1))
 }

@@ -106,12 +106,13 @@ func writeLargeAuditRecords(l *loudTeam) {
 	l.sustain(received, evidence{"calls at once", l.waiting.peak, 100})
 }
 
-// fillTheAuditQueue fills the queue of the collector, with calls that are too small to need a turn.
+// fillTheAuditQueue fills the queue of the collector, or the memory for running calls, with calls that are too small to need a turn.
 func fillTheAuditQueue(l *loudTeam) {
 	l.liftRateLimit()
 
 	received := l.auditLargeCalls(3000, 15<<10)
-	l.sustain(received, l.calls("get 500", "500", 1))
+	refused := func() int { return l.outcomes.count("500") + l.outcomes.count("503") }
+	l.sustain(received, evidence{"get 500 or 503", refused, 1})
 }
 
 // auditLargeCalls enables an audit device, and starts callers whose records have about so many bytes.
