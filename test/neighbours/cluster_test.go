@@ -61,7 +61,9 @@ func startCluster(b *testing.B, mib int) *cluster {
 
 // newClient returns a client with connections of its own.
 func (c *cluster) newClient(config client.Config) *client.Client {
-	transport := &http.Transport{MaxIdleConnsPerHost: 64}
+	// The transport keeps connections that it has opened and then not needed. A node closes those after 5 s, which would fail a call that
+	// takes one at that moment.
+	transport := &http.Transport{MaxIdleConnsPerHost: 64, IdleConnTimeout: 3 * time.Second}
 	c.b.Cleanup(transport.CloseIdleConnections)
 
 	config.Transport = transport

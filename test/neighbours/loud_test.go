@@ -30,6 +30,9 @@ const (
 	rampTime = 8 * time.Second
 	// refusalPause is how long a caller waits after a failure. Refusals cost CPU time, which is common, and not what is measured here.
 	refusalPause = time.Second
+	// mostRefusals makes that pause longer for a large crowd, so that there are about so many refusals a second at most. With more, this
+	// process falls behind by seconds, and delays or fails the quiet team's calls itself.
+	mostRefusals = 2500
 )
 
 // These are the outcomes of the loud team's calls that are not named by their status.
@@ -49,11 +52,14 @@ type loudTeam struct {
 	ctx       context.Context // ends with the load
 	cancel    context.CancelFunc
 	callers   sync.WaitGroup
+	crowdSize atomic.Int64 // the number of callers
 
 	waiting  gauge    // the calls that have no response yet
 	outcomes *tally   // of calls, and of the items of batches
 	reached  []string // describes the load, for the table
-	isPair   bool     // two loads run together; see runTogether
+
+	isPair bool           // two loads run together; see runTogether
+	setUp  sync.WaitGroup // holds the callers of a pair back until both loads are set up
 }
 
 func newLoudTeam(c *cluster, quiet *quietTeam) *loudTeam {
@@ -85,15 +91,23 @@ func (l *loudTeam) raiseQuotas() { l.limitTeam("loud", 60_000, 64<<20) }
 
 // crowd starts callers, which are spread over the nodes, and repeat an action until the load ends. Each action gets a new number.
 func (l *loudTeam) crowd(callers int, nodes []string, action func(node string, n int)) {
+	l.crowdSize.Add(int64(callers))
+
 	var actions atomic.Int64
 	for i := range callers {
 		l.callers.Go(func() {
+			l.setUp.Wait()
 			sleep.For(l.ctx, rampTime*time.Duration(i)/time.Duration(callers))
 			for l.ctx.Err() == nil {
 				action(nodes[i%len(nodes)], int(actions.Add(1)))
 			}
 		})
 	}
+}
+
+// pause returns how long a caller waits after a failure.
+func (l *loudTeam) pause() time.Duration {
+	return max(refusalPause, time.Duration(l.crowdSize.Load())*time.Second/mostRefusals)
 }
 
 // request is a call of the loud team.
@@ -129,7 +143,7 @@ func (l *loudTeam) send(node string, r request) (answer reply) {
 		if l.ctx.Err() == nil {
 			l.outcomes.add(noResponse, err.Error())
 		}
-		sleep.For(l.ctx, refusalPause)
+		sleep.For(l.ctx, l.pause())
 		return answer
 	}
 	defer resp.Body.Close()
@@ -151,7 +165,7 @@ func (l *loudTeam) send(node string, r request) (answer reply) {
 		ok = l.count("item: ", item.Status, item.Errors) && ok
 	}
 	if !ok {
-		sleep.For(l.ctx, refusalPause)
+		sleep.For(l.ctx, l.pause())
 	}
 	return answer
 }
@@ -228,8 +242,14 @@ func (l *loudTeam) sustain(all ...evidence) {
 // as it would alone.
 func (l *loudTeam) runTogether(first, second scenario) {
 	l.isPair = true
-	first.run(l)
-	second.run(l)
+	func() {
+		// A set-up that fails ends this goroutine, and the callers must end too.
+		l.setUp.Add(1)
+		defer l.setUp.Done()
+
+		first.run(l)
+		second.run(l)
+	}()
 
 	time.Sleep(loadTime)
 	l.await(evidence{"calls wait", l.waiting.peak, 24})
