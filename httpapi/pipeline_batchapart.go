@@ -16,6 +16,10 @@ const (
 	maxApart     = 64      // items of one batch that wait for targets at the same time
 	maxStray     = 16      // items that are faulty, or issue without a target, with which a batch may still be queued
 	workerMemory = 8 << 10 // about how many bytes the goroutine of such an item takes, even while its target has no place for it
+
+	// issuedMemory is about how many bytes an issuance adds, with its result and its lease. Without room for those, batches that were
+	// admitted together would make the node refuse their own last items.
+	issuedMemory = 2000
 )
 
 var (
@@ -23,9 +27,13 @@ var (
 	errBatchTooSlow   = lease.Errorf(lease.Unavailable, "the batch ran out of time before this item: nothing was done, try again")
 )
 
-// waitingMemory returns about how many bytes a batch keeps while it waits for targets, with so many admitted items.
-func (b *batch) waitingMemory(items int) int64 {
-	return int64(len(b.call.body)*bodyFactor + items*itemMemory + min(items, maxApart)*workerMemory)
+// waitingMemory returns about how many bytes a batch of owner needs while it waits for targets, with so many admitted items.
+func (b *batch) waitingMemory(owner fair.Owner, items int) int64 {
+	each := itemMemory
+	if owner.Kind == fair.Issuances {
+		each += issuedMemory
+	}
+	return int64(len(b.call.body)*bodyFactor + items*each + min(items, maxApart)*workerMemory)
 }
 
 // setAsideEarly finds room for a batch whose items wait for targets, before any is admitted. It then takes little memory and needs
@@ -36,7 +44,7 @@ func (h *batchHandlers) setAsideEarly(b *batch, texts [][]byte) error {
 		return nil
 	}
 
-	if b.hasRoom = h.pipeline.bodies.queueForRoom(b.call, owner, b.waitingMemory(len(texts))); !b.hasRoom {
+	if b.hasRoom = h.pipeline.bodies.queueForRoom(b.call, owner, b.waitingMemory(owner, len(texts))); !b.hasRoom {
 		return errTooManyBatches
 	}
 	return nil
@@ -89,18 +97,18 @@ func (h *batchHandlers) setAside(b *batch, parts []*batchPart, apart []*batchIte
 	for _, part := range parts {
 		items += len(part.items)
 	}
-	whole, memory := b.call, b.waitingMemory(items)
+	whole, owner := b.call, b.call.slots.owner
 
 	// Issuances have a budget of their own. If that is used up, the renewals and revocations of the same batch may still wait.
 	issues := func(it *batchItem) bool { return it.call.slots.issues }
 	if slices.ContainsFunc(apart, issues) {
-		if h.pipeline.bodies.setAside(whole, whole.slots.owner.Issuing(), memory) {
+		if h.pipeline.bodies.setAside(whole, owner.Issuing(), b.waitingMemory(owner.Issuing(), items)) {
 			return apart
 		}
 		apart = refuseItems(apart, issues)
 	}
 
-	if len(apart) == 0 || h.pipeline.bodies.awaitAside(whole, whole.slots.owner, memory) {
+	if len(apart) == 0 || h.pipeline.bodies.awaitAside(whole, owner, b.waitingMemory(owner, items)) {
 		return apart
 	}
 	return refuseItems(apart, func(*batchItem) bool { return true })

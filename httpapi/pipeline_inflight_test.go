@@ -70,6 +70,26 @@ func TestABatchWaitsForRoomUntilItsDeadline(t *testing.T) {
 	})
 }
 
+// With their results and their leases, four such batches at once would fill the node, and it would refuse their last items.
+func TestLargeIssuancesLeaveRoomForTheirOwnLeases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const workersPerBatch = 64
+		w := newTeams(t, 0)
+		node := w.leaderWith(smallNode, 0)
+
+		// The target hangs until the batches have run out of time.
+		defer w.Fake.Hang(fake.Create)()
+		defer w.background.Wait()
+		for range 4 {
+			w.start(node, "POST", "loud/sys/leases/batch", w.loud, batchOf(10_000, issueAtTarget))
+		}
+
+		if batches := w.Fake.Running("") / workersPerBatch; batches != 2 {
+			t.Errorf("%d batches have begun, want 2", batches)
+		}
+	})
+}
+
 func TestABatchIsRefusedAtOnceIfTheQueueIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTeams(t, 16<<20)
