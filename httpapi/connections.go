@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -42,8 +43,8 @@ func newConnBudget(memory uint64) *connBudget {
 	}
 }
 
-// unansweredKey is in the context of a connection that has come to a crowded node. Its value is the timer for unansweredTime.
-type unansweredKey struct{}
+// lateKey is in the context of a connection that has come to a crowded node. Its value is the timer for unansweredTime.
+type lateKey struct{}
 
 // admit returns the context for a new connection. It may block, so that no further one is accepted.
 func (b *connBudget) admit(ctx context.Context) context.Context {
@@ -52,21 +53,38 @@ func (b *connBudget) admit(ctx context.Context) context.Context {
 	}
 
 	b.unanswered <- struct{}{}
-	return context.WithValue(ctx, unansweredKey{}, time.AfterFunc(unansweredTime, func() { <-b.unanswered }))
+	return context.WithValue(ctx, lateKey{}, time.AfterFunc(unansweredTime, func() { <-b.unanswered }))
 }
 
 // answer notes that a request gets a response with this status, and reports whether its connection is to be closed after that.
-func (b *connBudget) answer(ctx context.Context, status int) (isLast bool) {
-	if timer, ok := ctx.Value(unansweredKey{}).(*time.Timer); ok && timer.Stop() {
+func (b *connBudget) answer(r *http.Request, status int) (isLast bool) {
+	timer, isLate := r.Context().Value(lateKey{}).(*time.Timer)
+	if isLate && timer.Stop() {
 		<-b.unanswered
 	}
 
-	// Callers that are refused lose their connections first, so that the others need not queue behind them for each call.
 	open := b.open.Load()
-	if status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable {
+	tooManyIdle := open > b.crowd && open-b.busy.Load() > b.crowd/2
+	switch {
+	// A proxy sends the calls of all teams over one HTTP/2 connection, and fails those that are on their way when that ends.
+	case r.ProtoMajor == 2:
+		return tooManyIdle && isLate
+
+	// Callers that are refused lose their connections first, so that the others need not queue behind them for each call.
+	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
 		return open > b.crowd/2
 	}
-	return open > b.crowd && open-b.busy.Load() > b.crowd/2
+	return tooManyIdle
+}
+
+// before returns a handler that calls answer for the requests outside the API, such as those for the web interface.
+func (b *connBudget) before(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.URL.Path, "/v1/") && b.answer(r, http.StatusOK) {
+			w.Header()["Connection"] = valueClose
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // clientListener limits the number of client connections: others wait in the kernel's queue. It also notices when it can accept none.

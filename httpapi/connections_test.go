@@ -2,10 +2,16 @@ package httpapi_test
 
 import (
 	"bufio"
+	"crypto/tls"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,9 +48,9 @@ func (n *crowdedNode) connect() net.Conn {
 	return conn
 }
 
-// read makes a call on a connection. It returns the status, and whether the node keeps the connection.
-func (n *crowdedNode) read(conn net.Conn, path string) (status int, kept bool) {
-	fmt.Fprintf(conn, "GET /v1/%s HTTP/1.1\r\nHost: a\r\nX-Vault-Token: root\r\n\r\n", path)
+// get makes a request on a connection. It returns the status, and whether the node keeps the connection.
+func (n *crowdedNode) get(conn net.Conn, path string) (status int, kept bool) {
+	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: a\r\nX-Vault-Token: root\r\n\r\n", path)
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		n.t.Fatal(err)
@@ -64,7 +70,7 @@ func TestASmallNodeServesMoreClientsThanItKeepsConnections(t *testing.T) {
 
 		begin, open := time.Now(), 0
 		for range 10 * crowd {
-			status, kept := n.read(n.connect(), "sys/mounts")
+			status, kept := n.get(n.connect(), "/v1/sys/mounts")
 			if status != 200 {
 				t.Fatalf("got status %d, want 200", status)
 			}
@@ -89,12 +95,12 @@ func TestACrowdedNodeClosesTheConnectionsOfRefusedCallsFirst(t *testing.T) {
 			n.connect()
 		}
 		conn := n.connect()
-		if status, kept := n.read(conn, "quiet/sys/mounts"); status != 200 || !kept {
+		if status, kept := n.get(conn, "/v1/quiet/sys/mounts"); status != 200 || !kept {
 			t.Errorf("got status %d, and the connection was kept: %t; want 200, and true", status, kept)
 		}
 
-		n.read(conn, "loud/sys/mounts")
-		if status, kept := n.read(conn, "loud/sys/mounts"); status != 429 || kept {
+		n.get(conn, "/v1/loud/sys/mounts")
+		if status, kept := n.get(conn, "/v1/loud/sys/mounts"); status != 429 || kept {
 			t.Errorf("got status %d, and the connection was kept: %t; want 429, and false", status, kept)
 		}
 	})
@@ -109,8 +115,79 @@ func TestACrowdedNodeAcceptsFewConnectionsAtATime(t *testing.T) {
 		}
 
 		begin := time.Now()
-		if status, _ := n.read(n.connect(), "sys/mounts"); status != 200 || time.Since(begin) != httpapi.UnansweredTime {
+		if status, _ := n.get(n.connect(), "/v1/sys/mounts"); status != 200 || time.Since(begin) != httpapi.UnansweredTime {
 			t.Errorf("got status %d after %v, want 200 after %v", status, time.Since(begin), httpapi.UnansweredTime)
 		}
 	})
+}
+
+func TestIdleConnectionsOfTheUIKeepNoClientOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTeams(t, 0)
+		api := w.listen()
+		w.open(newServer(w.node, func(cfg *httpapi.Config) { cfg.MemoryLimit, cfg.UI = crowdedMemory, true }), api, w.transport())
+		n := &crowdedNode{teams: w, addr: api.Addr().String()}
+
+		for range 3 * crowd {
+			n.get(n.connect(), "/")
+		}
+
+		begin := time.Now()
+		if n.get(n.connect(), "/v1/sys/health"); time.Since(begin) > time.Second {
+			t.Errorf("a health check has waited for %v", time.Since(begin))
+		}
+	})
+}
+
+func TestOneTeamsRefusalsFailNoCallOfAnotherBehindAnHTTP2Proxy(t *testing.T) {
+	borrowed := httptest.NewUnstartedServer(nil)
+	borrowed.StartTLS()
+	certificates := borrowed.TLS.Certificates
+	trust := borrowed.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
+	borrowed.Close()
+
+	for _, others := range []int{0, crowd/2 + 1} {
+		t.Run(fmt.Sprint(others, " other connections"), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newTeams(t, 0)
+				want(t, "a rate limit", w.root("POST", "sys/quotas/rate-limit/loud", `{"path":"loud/","rate":1,"interval":"1h"}`), 204)
+				id := w.issue("quiet/locks/a", w.quiet, "")
+
+				api := w.listen()
+				w.open(newServer(w.node, func(cfg *httpapi.Config) {
+					cfg.MemoryLimit = crowdedMemory
+					cfg.TLS = &tls.Config{Certificates: certificates, NextProtos: []string{"h2", "http/1.1"}}
+				}), api, w.transport())
+				n := &crowdedNode{teams: w, addr: api.Addr().String()}
+				for range others {
+					n.get(tls.Client(n.connect(), &tls.Config{RootCAs: trust, ServerName: "example.com"}), "/v1/sys/health")
+				}
+
+				upstream := w.transport()
+				upstream.ForceAttemptHTTP2, upstream.TLSClientConfig = true, &tls.Config{RootCAs: trust, ServerName: "example.com"}
+				proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: n.addr})
+				proxy.Transport, proxy.ErrorLog = upstream, log.New(io.Discard, "", 0)
+				call := func(method, path, token, body string) int {
+					req, rec := httptest.NewRequest(method, "/v1/"+path, strings.NewReader(body)), httptest.NewRecorder()
+					req.Header.Set("X-Vault-Token", token)
+					proxy.ServeHTTP(rec, req)
+					return rec.Code
+				}
+
+				w.network.SetLatency(time.Millisecond)
+				call("GET", "loud/sys/mounts", w.loud, "")
+				statuses := map[int]int{}
+				for range 20 {
+					call("GET", "quiet/sys/mounts", w.quiet, "")
+					w.background.Go(func() { call("GET", "loud/sys/mounts", w.loud, "") })
+					time.Sleep(time.Millisecond / 2)
+					statuses[call("POST", "quiet/sys/leases/renew", w.quiet, `{"lease_id":"`+id+`"}`)]++
+					w.background.Wait()
+				}
+				if statuses[200] != 20 {
+					t.Errorf("the quiet team's renewals got %v, want 200 for all", statuses)
+				}
+			})
+		})
+	}
 }

@@ -27,13 +27,10 @@ var (
 	errBatchTooSlow   = lease.Errorf(lease.Unavailable, "the batch ran out of time before this item: nothing was done, try again")
 )
 
-// waitingMemory returns about how many bytes a batch of owner needs while it waits for targets, with so many admitted items.
-func (b *batch) waitingMemory(owner fair.Owner, items int) int64 {
-	each := itemMemory
-	if owner.Kind == fair.Issuances {
-		each += issuedMemory
-	}
-	return int64(len(b.call.body)*bodyFactor + items*each + min(items, maxApart)*workerMemory)
+// waitingMemory returns about how many bytes a batch needs while it waits for targets, with so many admitted items, of which some issue.
+func (b *batch) waitingMemory(items, issuing int) int64 {
+	forItems := items*itemMemory + issuing*issuedMemory + min(items, maxApart)*workerMemory
+	return int64(waiterMemory + len(b.call.body)*bodyFactor + forItems)
 }
 
 // setAsideEarly finds room for a batch whose items wait for targets, before any is admitted. It then takes little memory and needs
@@ -44,7 +41,12 @@ func (h *batchHandlers) setAsideEarly(b *batch, texts [][]byte) error {
 		return nil
 	}
 
-	if b.hasRoom = h.pipeline.bodies.queueForRoom(b.call, owner, b.waitingMemory(owner, len(texts))); !b.hasRoom {
+	issuing := 0
+	if owner.Kind == fair.Issuances {
+		issuing = len(texts)
+	}
+
+	if b.hasRoom = h.pipeline.bodies.queueForRoom(b.call, owner, b.waitingMemory(len(texts), issuing)); !b.hasRoom {
 		return errTooManyBatches
 	}
 	return nil
@@ -101,14 +103,14 @@ func (h *batchHandlers) setAside(b *batch, parts []*batchPart, apart []*batchIte
 
 	// Issuances have a budget of their own. If that is used up, the renewals and revocations of the same batch may still wait.
 	issues := func(it *batchItem) bool { return it.call.slots.issues }
-	if slices.ContainsFunc(apart, issues) {
-		if h.pipeline.bodies.setAside(whole, owner.Issuing(), b.waitingMemory(owner.Issuing(), items)) {
+	if issuing := len(apart) - len(slices.DeleteFunc(slices.Clone(apart), issues)); issuing > 0 {
+		if h.pipeline.bodies.setAside(whole, owner.Issuing(), b.waitingMemory(items, issuing)) {
 			return apart
 		}
 		apart = refuseItems(apart, issues)
 	}
 
-	if len(apart) == 0 || h.pipeline.bodies.awaitAside(whole, owner, b.waitingMemory(owner, items)) {
+	if len(apart) == 0 || h.pipeline.bodies.awaitAside(whole, owner, b.waitingMemory(items, 0)) {
 		return apart
 	}
 	return refuseItems(apart, func(*batchItem) bool { return true })

@@ -135,7 +135,8 @@ func (c *call) endTurn() {
 // beforeWaiting is the step that ends the turn of a request which is about to wait: for a target, a lock, other logins, or the leader's
 // response to a batch.
 func (r *bodyBudget) beforeWaiting(c *call) error {
-	if c.slots.turn == nil {
+	isForwardedBatch := c.isBatch() && !r.node.Ready()
+	if c.slots.turn == nil && !isForwardedBatch {
 		return nil
 	}
 
@@ -143,10 +144,10 @@ func (r *bodyBudget) beforeWaiting(c *call) error {
 	isLogin := c.route != nil && c.route.Class == backend.Login
 
 	switch {
-	case c.isBatch() && !r.node.Ready():
+	case isForwardedBatch:
 		// The leader refuses the items that cannot wait, long before this budget is used up. If it is, then by batches that are merely
 		// queued there, so this one keeps its turn and is not refused.
-		r.setAside(c, c.owner(), size*forwardedFactor)
+		r.setAside(c, c.owner(), waiterMemory+size*forwardedFactor)
 	case c.isAnonymous():
 		// The call is about to be refused, and no limit may reveal what its path leads to.
 	case c.slots.waitsForTarget || c.slots.waitsForLock || isLogin:
@@ -173,9 +174,18 @@ func (r *bodyBudget) setAside(c *call, owner fair.Owner, memory int64) bool {
 		return false
 	}
 
+	c.waitWith(share)
+	return true
+}
+
+// waitWith ends the turn of a request, which holds share instead. That of a batch covers the call too. So batches for a target that hangs
+// take nothing from the calls that are running.
+func (c *call) waitWith(share *fair.Share) {
 	c.holdBody(share)
 	c.endTurn()
-	return true
+	if c.isBatch() {
+		c.pipeline.running.leave(c)
+	}
 }
 
 // queueForRoom is setAside for a batch that has not begun, and so keeps little more than its body. It waits for room without its turn, for
@@ -189,8 +199,7 @@ func (r *bodyBudget) queueForRoom(c *call, owner fair.Owner, memory int64) bool 
 	if place == nil {
 		return false
 	}
-	c.holdBody(place)
-	c.endTurn()
+	c.waitWith(place)
 
 	return r.awaitRoom(c, owner, memory, time.Until(c.slots.queuedUntil))
 }
@@ -215,7 +224,6 @@ func (r *bodyBudget) awaitRoom(c *call, owner fair.Owner, memory int64, timeout 
 		return false
 	}
 
-	c.holdBody(share)
-	c.endTurn()
+	c.waitWith(share)
 	return true
 }

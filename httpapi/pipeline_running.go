@@ -1,15 +1,19 @@
 package httpapi
 
 import (
+	"bytes"
 	"cmp"
+	"strings"
 	"sync/atomic"
 
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
 const (
-	// keptRunningShare divides a node's memory to give what running calls may have however full the budget for requests in flight is.
+	// keptRunningShare divides a node's memory to give what running calls may have however full the budget for requests in flight
+	// is. Their reserve is as much again.
 	keptRunningShare = 8
 	// uncountedMemory is how much the first calls take without asking the limit, in bytes. So a node that is not busy never pays for that.
 	uncountedMemory = 2 << 20
@@ -29,13 +33,13 @@ type runningCalls struct {
 func newRunningCalls(cfg *Config, inFlight *fair.Pool) *runningCalls {
 	memory := int64(cmp.Or(cfg.MemoryLimit, assumedMemory))
 	kept := memory / keptRunningShare
-	return &runningCalls{limit: fair.New(fair.Config{Size: memory / waitingShare, Reserve: kept / 4, Pool: inFlight, Keeps: kept})}
+	return &runningCalls{limit: fair.New(fair.Config{Size: memory / waitingShare, Reserve: kept, Pool: inFlight, Keeps: kept})}
 }
 
 // admit charges a call until leave, or refuses it.
 func (r *runningCalls) admit(c *call) error {
-	// Items and streams have limits of their own. Health checks are anonymous, and must not fail because other such calls are many.
-	if c.item != nil || c.endless() || c.isAnonymous() {
+	// Items and streams have limits of their own. A call that is continued after a failover must get the result that it has earned.
+	if c.item != nil || (c.endless() && !c.isAnonymous()) || c.progress() != nil || c.checksTheNode() {
 		return nil
 	}
 
@@ -51,15 +55,42 @@ func (r *runningCalls) admit(c *call) error {
 	}
 	r.uncounted.Add(-memory)
 
-	// All calls at mounts count as issuances here, so that they leave a reserve to their tenant's renewals and revocations.
-	owner := c.owner()
-	if c.mount != nil {
-		owner = owner.Issuing()
-	}
-	if c.slots.running = r.limit.TryAcquire(owner, memory); c.slots.running == nil {
+	if c.slots.running = r.limit.TryAcquire(c.ownerWhileRunning(), memory); c.slots.running == nil {
 		return errTooManyRunning
 	}
 	return nil
+}
+
+// checksTheNode reports whether a call is one with which balancers and operators look at a node. That must work when the node is busy.
+func (c *call) checksTheNode() bool {
+	inRootNamespace := c.nsKnown && c.ns.Path == ""
+	return inRootNamespace && c.route != nil && c.mount == nil && (c.route.Access == route.Open || c.isAboutThisNode())
+}
+
+// ownerWhileRunning returns whom runningCalls charges. Only another account has a reserve, so what must not be shut out gets its own.
+func (c *call) ownerWhileRunning() fair.Owner {
+	owner := c.slots.owner
+	switch {
+	// An auth method that hangs must not stop the logins at its tenant's others.
+	case owner.Kind == fair.Logins:
+		owner.Tenant += owner.Part
+		return owner
+
+	case c.onlyRenewsOrRevokes():
+		return owner
+	}
+	return owner.Issuing()
+}
+
+// onlyRenewsOrRevokes reports whether a call renews or revokes leases or tokens, and creates none.
+func (c *call) onlyRenewsOrRevokes() bool {
+	switch {
+	case c.route == nil || c.mount != nil:
+		return false
+	case c.isBatch():
+		return !bytes.Contains(c.body, issueOperation)
+	}
+	return strings.Contains(c.route.Path, "/renew") || strings.Contains(c.route.Path, "/revoke")
 }
 
 // leave ends the charge for a call that is over, or that another limit counts from now on. It may be called again.

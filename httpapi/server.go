@@ -214,7 +214,7 @@ func (s *Server) newEcho(peer bool) *echo.Echo {
 		// Whether a client should connect again depends on the status, so it is decided just before the header is written.
 		if !peer {
 			w.Before(func() {
-				if s.conns.answer(r.Context(), w.Status) || s.sheds(w.Status) {
+				if s.conns.answer(r, w.Status) || s.sheds(w.Status) {
 					w.Header()["Connection"] = valueClose
 				}
 			})
@@ -257,7 +257,7 @@ func (s *Server) Open(api, peers net.Listener) {
 	if s.tls != nil {
 		api = tls.NewListener(cork.Listener{Listener: api}, s.tls)
 	}
-	s.clients = s.listen(api, s.clientHandler, s.conns)
+	s.clients = s.listen(api, s.conns.before(s.clientHandler), s.conns)
 	s.problems.Watch(health.NoConnections, limited.check)
 
 	if peers != nil {

@@ -14,8 +14,8 @@ type Config struct {
 	PartMayGrow func(held, left, total int64) bool
 	// Pool, unless it is nil, lowers Size and Reserve to what it has left for this limit.
 	Pool *Pool
-	// Keeps is how much of Size the limit has however little the pool has left, with a quarter as much of Reserve. What it holds still
-	// leaves less for the other limits of the pool.
+	// Keeps is how much of Size, and of Reserve, the limit has however little the pool has left. What it holds still leaves less for
+	// the other limits of the pool.
 	Keeps int64
 }
 

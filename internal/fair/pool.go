@@ -43,7 +43,7 @@ func (l *Limit) refit() {
 	l.size = min(l.cfg.Size, max(whole-heldByOthers, kept, l.cfg.Keeps))
 
 	// A reserve that is in use does not shrink, or those who came first would have all of it.
-	if reserve := min(l.cfg.Reserve, max(kept, l.cfg.Keeps/4)); reserve > l.reserve || l.reserved == 0 {
+	if reserve := min(l.cfg.Reserve, max(kept, l.cfg.Keeps)); reserve > l.reserve || l.reserved == 0 {
 		l.reserve = reserve
 	}
 }

@@ -41,8 +41,8 @@ func TestALimitKeepsWhatItIsPromisedInAnEmptyPool(t *testing.T) {
 	if got := len(takeAll(limit, tenant("loud"))); got != 200 {
 		t.Errorf("the loud tenant got %d, want 200", got)
 	}
-	if got := len(takeAll(limit, tenant("quiet"))); got != 25 {
-		t.Errorf("the quiet tenant got %d, want half of a reserve of 50", got)
+	if got := len(takeAll(limit, tenant("quiet"))); got != 75 {
+		t.Errorf("the quiet tenant got %d, want half of the whole reserve of 150", got)
 	}
 }
 
