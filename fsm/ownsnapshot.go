@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -114,6 +115,19 @@ func (c *core) checkDestroyable(live *core) *lease.Error {
 		"revoke those leases first, or restore with -rewind and destroy the credentials by hand", strings.Join(lacking, ", "))
 }
 
+// checkCorrection returns an error if live is held after the restore of an older snapshot, which has ended leases that this state, from a
+// snapshot, still has. Whoever corrects a restore of the wrong file expects those back, and the release would destroy their credentials.
+func (c *core) checkCorrection(live *core) *lease.Error {
+	hold := live.restoreHold
+	if hold == nil || !hold.LeasesKept || c.index <= hold.SnapshotIndex || c.lineage == live.lineage {
+		return nil
+	}
+
+	return lease.Errorf(lease.Conflict, "the restore that is still held has ended all leases and tokens that are newer than its snapshot, "+
+		"and this one would not bring them back. To get them back, restore with -rewind: tokens that were revoked since this snapshot "+
+		"then work again. To give them up, release the hold first")
+}
+
 // MayKeepLeases says whether a restore of this snapshot's state can keep the leases of current. If it has to rewind them, whyNot is the
 // reason. If it could keep them but must be refused, err is.
 func (s *State) MayKeepLeases(current *State) (whyNot string, err error) {
@@ -127,7 +141,7 @@ func (s *State) MayKeepLeases(current *State) (whyNot string, err error) {
 	}
 
 	// A nil *lease.Error must not be returned as an error, which would not be nil.
-	if err := s.core.checkDestroyable(current.core); err != nil {
+	if err := cmp.Or(s.core.checkCorrection(current.core), s.core.checkDestroyable(current.core)); err != nil {
 		return "", err
 	}
 	return "", nil
