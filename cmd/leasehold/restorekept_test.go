@@ -70,6 +70,41 @@ func TestARestoreThatWouldStrandCredentialsIsRefused(t *testing.T) {
 	s.says(0, "keep their revocations", snapshotCommand+"restore "+backup)
 }
 
+func TestARestoreOfTooOldASnapshotIsCorrectedByARewind(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	calls := s.withTarget()
+	wrong := s.backUp()
+	id := s.says(0, `\S+`, "write -field=lease_id hooks/creds/ci ttl=1h")[0]
+	right := s.backUp()
+	before := calls.Load()
+
+	s.says(0, "keep their revocations", snapshotCommand+"restore "+wrong)
+	s.says(0, "keep their revocations", snapshotCommand+"restore "+wrong)
+	s.says(2, `(?s)would not bring them back.*-rewind.*Nothing was restored`, snapshotCommand+"restore "+right)
+
+	s.says(0, "rewound to the snapshot", snapshotCommand+"restore -rewind "+right)
+	s.says(0, `destroyed: 0\.`, snapshotCommand+"release")
+	if got := calls.Load() - before; got != 0 {
+		t.Errorf("the target had %d calls, want none", got)
+	}
+	s.says(0, "", "lease renew "+id)
+}
+
+func TestTheReleaseOfKeptLeasesNeedsNoRightToExtend(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	policy := filepath.Join(t.TempDir(), "release.hcl")
+	if err := os.WriteFile(policy, []byte(`path "sys/storage/raft/hold" { capabilities = ["delete", "sudo"] }`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.says(0, "", "policy write release "+policy)
+	operator := s.says(0, `\S+`, "token create -field=token -policy=release")[0]
+
+	s.says(0, "keep their revocations", snapshotCommand+"restore "+s.backUp())
+	s.says(0, "Success", snapshotCommand+"release -token="+operator)
+}
+
 // countingService starts a webhook service that counts its objects, and says of any other that it is gone. It returns the fields of a role.
 func countingService(t *testing.T) (fields string, objects *atomic.Int32) {
 	objects = new(atomic.Int32)

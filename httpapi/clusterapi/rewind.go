@@ -14,6 +14,9 @@ var restoreFields = field.NewTable(
 // its strings and sealed values.
 const keptLeaseBytes = 200
 
+// becauseOfDrill is why the restore of a drill rewinds.
+const becauseOfDrill = "this is a drill"
+
 // tokenEnded is the warning for a caller whose token has not outlasted the restore.
 const tokenEnded = `your token has ended with the restore: log in again with "leasehold login", ` +
 	`or make a root token from the seal key with "leasehold operator generate-root"`
@@ -23,7 +26,7 @@ const tokenEnded = `your token has ended with the restore: log in again with "le
 func (h *snapshotHandlers) whyRewinds(archive *snapshot.Archive, req restoreRequest) (string, error) {
 	switch {
 	case req.kind == restoreDrill:
-		return "this is a drill", nil
+		return becauseOfDrill, nil
 	case req.rewind:
 		return "a rewind was requested", nil
 	}
@@ -58,6 +61,9 @@ func describeRestore(whyRewinds string) []string {
 	}
 
 	rewound := "leases and tokens are rewound to the snapshot, because " + whyRewinds + ": tokens that were revoked since work again, " +
-		`and credentials that were issued since have no lease. After the release, "leasehold lease reconcile -fix" destroys those`
+		"and credentials that were issued since have no lease"
+	if whyRewinds != becauseOfDrill {
+		rewound += `. After the release, "leasehold lease reconcile -fix" destroys those`
+	}
 	return []string{rewound, wentBack}
 }

@@ -23,6 +23,7 @@ func TestARestoreSaysDoneNotDoneOrHowToFindOut(t *testing.T) {
 		early      bool // the response does not wait for the end of the file
 	}{
 		{name: "done", status: 204, want: "is restored and held"},
+		{name: "done by a leader of the last release", status: 204, want: "leases and tokens are rewound"},
 		{name: "refused", status: 400, body: `{"errors":["no"]}`, want: notDone},
 		{name: "no leader", status: 503, body: `{"errors":["no leader"]}`, want: notDone},
 		{name: "the leader was lost", status: 504, body: `{"errors":["look first"]}`, want: unknown},

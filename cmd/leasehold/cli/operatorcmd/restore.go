@@ -8,6 +8,8 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -85,7 +87,8 @@ so it cannot harm the credentials of the cluster that still runs.
 			asked = true
 			return describeSnapshot(at, file) + revocation.LeasesBelow(ctx, c, "", "in the cluster now")
 		}
-		question := "If other members took the snapshot, or there was a rewind or a recovery since, revoked tokens work again.\n" +
+		question := "Revoked tokens work again if a member runs an earlier release, if other members took the snapshot,\n" +
+			"or if there was a rewind or a recovery since.\n" +
 			"Go back to the snapshot, without the leases that were issued since?"
 		switch {
 		case options.Drill:
@@ -146,6 +149,10 @@ func describeSnapshot(at location, from io.Reader) string {
 		info.Created.Format(time.RFC3339), kit.Thousands(info.Leases))
 }
 
+// rewoundByOlderLeader describes a restore by a leader of the last release, which does not say what becomes of leases and tokens.
+const rewoundByOlderLeader = "the leader runs an earlier release, so leases and tokens are rewound to the snapshot, like policies, " +
+	"secret IDs and passwords: tokens that were revoked since work again, and credentials that were issued since have no lease"
+
 // restoreSnapshot passes a snapshot to send, shows the progress, and reports that it was restored, that it was not, or how to find out.
 // total is the snapshot's size; 0 if it is not known.
 func restoreSnapshot(out *kit.Output, file io.Reader, total int64, drill bool, send func(io.Reader) (warnings []string, err error)) error {
@@ -162,6 +169,10 @@ func restoreSnapshot(out *kit.Output, file io.Reader, total int64, drill bool, s
 	} else {
 		fmt.Fprintln(out.Stderr,
 			`The snapshot is restored and held: nothing is destroyed until "leasehold operator raft snapshot release".`)
+	}
+
+	if !slices.ContainsFunc(warnings, func(text string) bool { return strings.HasPrefix(text, "leases and tokens") }) {
+		warnings = append(warnings, rewoundByOlderLeader)
 	}
 	for _, text := range warnings {
 		fmt.Fprintln(out.Stderr, kit.Sentence(text))
