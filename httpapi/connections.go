@@ -26,21 +26,19 @@ const (
 
 // connBudget keeps the connections of a port within a node's memory. It is safe for concurrent use.
 type connBudget struct {
-	crowd int64 // with more connections than this, the node is crowded
+	crowd int64 // with so many connections, the node is crowded
+	kept  int64 // beyond so many, it closes connections after their responses, unless few are idle
 	most  int64 // further ones are not accepted
 
 	open, busy atomic.Int64  // kept up to date by the port
 	unanswered chan struct{} // has an element for each connection that counts towards maxUnanswered
 }
 
-// newConnBudget takes the node's memory in bytes, or 0 if that is unknown. The node is crowded when connections take a quarter of it.
+// newConnBudget takes the node's memory in bytes, or 0 if that is unknown. The connections that it keeps take up to a quarter of that.
 func newConnBudget(memory uint64) *connBudget {
 	quarter := int64(cmp.Or(memory, assumedMemory)) / 4 / waiterMemory
-	return &connBudget{
-		crowd:      min(quarter, maxConns-maxConns/8),
-		most:       min(3*quarter, maxConns),
-		unanswered: make(chan struct{}, maxUnanswered),
-	}
+	kept := min(quarter, maxConns-maxConns/8)
+	return &connBudget{crowd: kept / 2, kept: kept, most: min(3*quarter, maxConns), unanswered: make(chan struct{}, maxUnanswered)}
 }
 
 // lateKey is in the context of a connection that has come to a crowded node. Its value is the timer for unansweredTime.
@@ -64,7 +62,7 @@ func (b *connBudget) answer(r *http.Request, status int) (isLast bool) {
 	}
 
 	open := b.open.Load()
-	tooManyIdle := open > b.crowd && open-b.busy.Load() > b.crowd/2
+	tooManyIdle := open > b.kept && open-b.busy.Load() > b.crowd
 	switch {
 	// A proxy sends the calls of all teams over one HTTP/2 connection, and fails those that are on their way when that ends.
 	case r.ProtoMajor == 2:
@@ -72,7 +70,7 @@ func (b *connBudget) answer(r *http.Request, status int) (isLast bool) {
 
 	// Callers that are refused lose their connections first, so that the others need not queue behind them for each call.
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
-		return open > b.crowd/2
+		return open > b.crowd
 	}
 	return tooManyIdle
 }

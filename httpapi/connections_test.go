@@ -19,10 +19,11 @@ import (
 	"github.com/leasehold/leasehold/httpapi"
 )
 
-// A node with crowdedMemory is crowded when it has more connections than crowd.
+// A node with crowdedMemory keeps keptConns connections, and is crowded with half as many.
 const (
 	crowdedMemory = 16 << 20
-	crowd         = crowdedMemory / 4 / httpapi.WaiterMemory
+	keptConns     = crowdedMemory / 4 / httpapi.WaiterMemory
+	crowd         = keptConns / 2
 )
 
 // crowdedNode is a small node whose clients connect over the rig's network.
@@ -69,7 +70,7 @@ func TestASmallNodeServesMoreClientsThanItKeepsConnections(t *testing.T) {
 		n := newCrowdedNode(t)
 
 		begin, open := time.Now(), 0
-		for range 10 * crowd {
+		for range 10 * keptConns {
 			status, kept := n.get(n.connect(), "/v1/sys/mounts")
 			if status != 200 {
 				t.Fatalf("got status %d, want 200", status)
@@ -79,8 +80,8 @@ func TestASmallNodeServesMoreClientsThanItKeepsConnections(t *testing.T) {
 			}
 		}
 
-		if took := time.Since(begin); open != crowd || took != 0 {
-			t.Errorf("%d connections were kept, and the calls took %v; want %d, and no wait", open, took, crowd)
+		if took := time.Since(begin); open != keptConns || took != 0 {
+			t.Errorf("%d connections were kept, and the calls took %v; want %d, and no wait", open, took, keptConns)
 		}
 	})
 }
@@ -128,7 +129,7 @@ func TestIdleConnectionsOfTheUIKeepNoClientOut(t *testing.T) {
 		w.open(newServer(w.node, func(cfg *httpapi.Config) { cfg.MemoryLimit, cfg.UI = crowdedMemory, true }), api, w.transport())
 		n := &crowdedNode{teams: w, addr: api.Addr().String()}
 
-		for range 3 * crowd {
+		for range 3 * keptConns {
 			n.get(n.connect(), "/")
 		}
 
@@ -146,7 +147,7 @@ func TestOneTeamsRefusalsFailNoCallOfAnotherBehindAnHTTP2Proxy(t *testing.T) {
 	trust := borrowed.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
 	borrowed.Close()
 
-	for _, others := range []int{0, crowd/2 + 1} {
+	for _, others := range []int{0, crowd + 1} {
 		t.Run(fmt.Sprint(others, " other connections"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newTeams(t, 0)
