@@ -265,10 +265,14 @@ func (a *actor) empty(m *mount) {
 	}
 }
 
+// leasedAccounts returns the accounts at a mount's target that Leasehold has yet to remove.
 func (w *world) leasedAccounts(m *mount) (names []string) {
+	rewound := w.rewound()
 	for _, node := range m.Nodes {
 		for _, account := range w.env.Ledger.Accounts(node) {
-			if m.isLeased(account) {
+			// A rewind loses the record that a disabled user is still to be dropped. A comparison then takes it for one that is kept.
+			isKept := rewound && len(account.Secrets) == 0 && account.Sessions == 0
+			if m.isLeased(account) && !isKept {
 				names = append(names, account.Name)
 			}
 		}

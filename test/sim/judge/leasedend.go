@@ -194,6 +194,8 @@ func (j *judge) delay(m *Mount, c *Credential, node string, t, ended Time) []exc
 		retrying.when(j.delayedAt(m, node, destructionPause, t)),
 		slowLogTime.when(t < ended+grace),
 		lostRevocation.when(t < endedAgain+grace),
+		// A snapshot from the middle of an issuance has only the intent, which is rolled back at its deadline.
+		lostLease.when(j.savedDuring(c.Issue, t) && t < c.Issue.Got+j.IntentDeadline+grace),
 		extended.when(t < j.extendedEnd(c.Issue.Sent, endedAgain, c.longestTerm(), t)+grace),
 	}
 }
