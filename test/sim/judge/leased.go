@@ -61,8 +61,9 @@ func (j *judge) mayBeUnknown(c *Credential, t Time) bool {
 		return j.mayBeForgotten(c, t)
 	}
 
-	// A snapshot from after the issuance lacks the lease too if an earlier restore had lost it when the snapshot was saved.
-	return !j.inSnapshot(c, last) || j.mayBeUnknown(c, min(last.Snapshot.Got, last.Sent-1))
+	// A snapshot from after the issuance lacks the lease too if an earlier restore had lost it when the snapshot was saved. That
+	// may have been at either end of its call.
+	return !j.inSnapshot(c, last) || j.mayBeUnknown(c, last.Snapshot.Sent) || j.mayBeUnknown(c, min(last.Snapshot.Got, last.Sent-1))
 }
 
 // savedDuring reports whether a snapshot from the time of a call may have been restored by t.

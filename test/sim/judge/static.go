@@ -292,6 +292,11 @@ func (r staticRole) endedEarly(s Showing, died, end Time) []excuse {
 	}
 }
 
+// mayBeLost reports whether a restore may have undone a call by a time. Unlike leases, static roles go back in every restore.
+func (r staticRole) mayBeLost(c Call, t Time) bool {
+	return slices.ContainsFunc(r.restored(c.Sent, t), func(x Restore) bool { return x.Snapshot.Sent < c.Got })
+}
+
 // restoredPaused reports whether a restore happened after a password was set, and the role may have been paused before Leasehold could
 // begin an overlap.
 func (r staticRole) restoredPaused(s Showing, t Time) bool {
