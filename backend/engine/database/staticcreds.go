@@ -90,9 +90,10 @@ func awaitSwitch(ctx context.Context, req *backend.Request, name string) (*stati
 	}
 }
 
-// pendingReplacesCurrent reports whether a rotation is under way that ends the current password as soon as it reaches the server.
+// pendingReplacesCurrent reports whether a rotation is under way that ends the current password before the new one is shown. One after a
+// leak does that even where the server can have both.
 func (r *staticRole) pendingReplacesCurrent() bool {
-	return r.Pending != nil && !r.Pending.KeepsCurrent
+	return r.Pending != nil && (!r.Pending.KeepsCurrent || r.Pending.SkipOverlap)
 }
 
 // responseTTL returns the ttl for a response. It is shortened if a restore may cause the password to be replaced before its date.
