@@ -121,8 +121,12 @@ func (c *core) applySweep(r *Result, m *command.Sweep) {
 
 	s := sweep{c: c, j: j, budget: min(int(m.Limit), maxSweep)}
 	s.run()
-	r.Count, r.Ended = s.ended, s.endedLeases
-	r.Job = j
+	r.Count, r.Job = s.ended, j
+
+	// Raft keeps the results of its last entries. A repeated job often ends nothing, and must not leave the room for a whole step there.
+	if len(s.endedLeases) > 0 {
+		r.Ended = s.endedLeases
+	}
 
 	// A mount or namespace whose last lease went while the job was still sweeping was left in place until now.
 	c.jobs.Put(j, c.now)
