@@ -89,7 +89,9 @@ func (l *life) checkRestartFails(node string, repair func()) {
 		l.t.Fatalf("a step was left out on %s, but diagnose says %+v", node, found)
 	}
 	l.t.Logf("left out: %s", found.Findings[0].Detail)
-	l.must("a restart that should fail", node, `die; : >"$ROOT/log"; launch
+
+	// The launch itself fails if validate finds the fault, as it does with a wrong seal key.
+	l.must("a restart that should fail", node, `die; : >"$ROOT/log"; launch || exit 0
 eventually eval '! kill -0 "$(<"$ROOT/pid")" || grep -E "cannot start|keyring|seal key [0-9a-f]|tls: " "$ROOT/log"'
 if responds; then exit 1; fi; die`)
 	repair()
