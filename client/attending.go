@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/attended"
@@ -36,11 +35,13 @@ func (k *Keeper) beginAttending(ctx context.Context) {
 	r := k.credential.renewer
 	var hasChecks bool
 	r.s.update(func(now time.Time) {
-		r.readAncestorWarning(now, now, k.credential.secret)
+		if seconds := k.credential.secret.TokenExpiresIn; seconds != nil {
+			r.noteTokenExpiry(now, now, max(time.Duration(*seconds)*time.Second, time.Millisecond))
+		}
 		hasChecks = r.keeper.checkEvery > 0
 	})
 
-	// The server warns only of an expiry within minutes, and a look-up shows a later one too. Without checks, it would spend a token's use.
+	// A new lease tells only of an expiry within minutes, and a look-up shows a later one too. Without checks, it would spend a token's use.
 	if hasChecks {
 		r.lookUpAncestor(ctx)
 	}
@@ -65,7 +66,7 @@ func (r *Renewer) lookUpAncestor(ctx context.Context) {
 
 	r.s.update(func(now time.Time) {
 		r.keeper.allowed = true
-		r.noteTokenExpiry(now, sent, found.tokensLeft)
+		r.noteTokenExpiry(now, sent, found.lookup.tokensLeft())
 	})
 }
 
@@ -121,18 +122,6 @@ func (k *Keeper) threats() (all []threat) {
 }
 
 // The scheduler's mutex is held in the methods below.
-
-// readAncestorWarning takes the expiry of the lease's tokens from the response to its issue or renewal, which has it only in a warning.
-func (r *Renewer) readAncestorWarning(now, sent time.Time, secret *Secret) {
-	for _, warning := range secret.Warnings {
-		_, rest, _ := strings.Cut(warning, "or one above it, expires in ")
-		text, _, _ := strings.Cut(rest, ":")
-		if left, err := time.ParseDuration(text); err == nil {
-			r.noteTokenExpiry(now, sent, max(left, time.Millisecond))
-			return
-		}
-	}
-}
 
 // noteTokenExpiry records that the lease's token, or one above it, had so much time left during a request. 0 means that they all outlast
 // the lease.

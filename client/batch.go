@@ -260,7 +260,7 @@ func resultOf(secret *Secret, err error) BatchResult {
 	}
 
 	r := BatchResult{Status: http.StatusOK, LeaseID: secret.LeaseID, Renewable: secret.Renewable, LeaseDuration: secret.LeaseDuration,
-		TokenTTL: secret.TokenTTL, Job: secret.Job(), Warnings: secret.Warnings}
+		TokenTTL: secret.TokenTTL, TokenExpiresIn: secret.TokenExpiresIn, Job: secret.Job(), Warnings: secret.Warnings}
 
 	// The status of the response is not kept, so it is derived from its content.
 	switch {
@@ -295,7 +295,10 @@ func (r *BatchResult) secret() (*Secret, error) {
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
-	s := &Secret{LeaseID: r.LeaseID, Renewable: r.Renewable, LeaseDuration: r.LeaseDuration, TokenTTL: r.TokenTTL, Warnings: r.Warnings}
+	s := &Secret{
+		LeaseID: r.LeaseID, Renewable: r.Renewable, LeaseDuration: r.LeaseDuration,
+		TokenTTL: r.TokenTTL, TokenExpiresIn: r.TokenExpiresIn, Warnings: r.Warnings,
+	}
 	if len(r.Data) > 0 {
 		if err := (&response{body: r.Data}).decode(&s.Data); err != nil {
 			return nil, err

@@ -50,7 +50,7 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	// an outage of the database would spend them all.
 	h, _ := c.keeper.current()
 	switch {
-	case h.token.limitedUses:
+	case h.token.limitedUses, h.renewer == nil:
 	case refusesLogin(err):
 		c.keeper.Check()
 	default:

@@ -2,7 +2,6 @@ package client
 
 import (
 	"cmp"
-	"strings"
 	"time"
 )
 
@@ -46,29 +45,14 @@ func grantOf(secret *Secret, sent, responded time.Time) grant {
 	g := grant{sent: sent, responded: responded, granted: time.Duration(seconds) * time.Second}
 
 	// A lease ends with its token. The token's TTL is kept above zero, since zero would mean that the lease never expires.
-	if ttl, found := tokenTTLOf(secret); found {
+	if secret.TokenTTL != nil {
+		ttl := time.Duration(*secret.TokenTTL) * time.Second
 		g.granted = min(g.granted, max(ttl, time.Millisecond))
 		g.byToken = true
 	}
 
 	g.renewable = renewable && g.granted >= time.Second
 	return g
-}
-
-// tokenTTLOf returns how long the token of a lease can live at most, if the lease ends with it.
-func tokenTTLOf(secret *Secret) (ttl time.Duration, found bool) {
-	if secret.TokenTTL != nil {
-		return time.Duration(*secret.TokenTTL) * time.Second, true
-	}
-
-	// Older servers have no field for that, but name the time in a warning.
-	for _, w := range secret.Warnings {
-		if _, text, ok := strings.Cut(w, "token, which cannot live longer than "); ok {
-			ttl, err := time.ParseDuration(strings.Trim(text, `"`))
-			return ttl, err == nil
-		}
-	}
-	return 0, false
 }
 
 // forever stands for the TTL of something that never expires, such as a root token.
@@ -131,8 +115,11 @@ func (x expiry) grace(overlap time.Duration) time.Duration {
 // notice is how long before the end a Keeper must begin to replace a lease: the grace, and before that the time to fetch a replacement.
 // It is at most two thirds of the full TTL, so that a new credential is not due at once.
 func (x expiry) notice(overlap, fetchTook time.Duration) time.Duration {
-	fetchTime := max(x.ttl/fetchTimeDivisor, fetchTimeFactor*fetchTook)
 	longestNotice := x.ttl / 3 * 2
+	return min(x.grace(overlap)+x.fetchTime(fetchTook), longestNotice)
+}
 
-	return min(x.grace(overlap)+fetchTime, longestNotice)
+// fetchTime is the time that is allowed for fetching a replacement, if the last fetch has taken fetchTook.
+func (x expiry) fetchTime(fetchTook time.Duration) time.Duration {
+	return max(x.ttl/fetchTimeDivisor, fetchTimeFactor*fetchTook)
 }

@@ -24,6 +24,9 @@ type held struct {
 	explained   []error     // the refusals that checkToken has looked into
 	limitedUses bool        // it is a token with a limited number of uses
 
+	// readAgain is when a secret without a lease is fetched again. It has no Renewer.
+	readAgain time.Time
+
 	// belowExpiringToken is set for a token whose look-up has shown that a token above it limits its life.
 	belowExpiringToken bool
 

@@ -17,8 +17,8 @@ const (
 	DefaultStopTimeout   = 10 * time.Second
 )
 
-// KeeperConfig configures a Keeper. Only Fetch is required. Fetch, Login and OnError may call the Keeper's methods; Stop and Err then
-// return without waiting.
+// KeeperConfig configures a Keeper. Only Fetch is required. Fetch, Login, Handover and OnError may call the Keeper's methods; Stop and
+// Err then return without waiting.
 type KeeperConfig struct {
 	// Fetch returns a new credential: a secret with a lease, or a token. c uses the current token. At a secrets engine, its Read, Write and
 	// Issue send an Idempotency-Key, which stays the same until an attempt has succeeded or was refused for good, so that a lost response
@@ -27,10 +27,9 @@ type KeeperConfig struct {
 	Fetch func(ctx context.Context, c *Client) (*Secret, error)
 
 	// Login returns the token with which credentials are fetched, as LoginAppRole does. It is called at first and
-	// whenever the token is gone or about to expire. The Keeper revokes the token at the end. A Secret whose Auth has
-	// only the ClientToken means a token that is managed elsewhere, such as one that an agent writes to a file; it is
-	// not revoked. Without Login the Keeper uses and renews the Client's own token, and ends when that cannot be
-	// renewed any longer.
+	// whenever the token is gone, is about to expire, or would cut the next credential short. The Keeper revokes the token at the end.
+	// A Secret whose Auth has only the ClientToken means a token that is managed elsewhere, such as one that an agent writes to a file;
+	// it is not revoked. Without Login the Keeper uses and renews the Client's own token, and ends when that cannot be renewed any longer.
 	Login func(ctx context.Context, c *Client) (*Secret, error)
 
 	// NoReplace is for work that cannot change to another credential: the first one is renewed for as long as
@@ -46,6 +45,15 @@ type KeeperConfig struct {
 	// Overlap is the least time for which an old credential stays valid beside the new one. If a tenth of its TTL
 	// is more, that is used. At the max TTL, no more than half of the TTL is certain.
 	Overlap time.Duration
+
+	// Handover is for a program that takes long to change over, such as one that reads its credential from a file. It gets each credential
+	// before that becomes the current one, with the time that it can live at most, and returns the overlap, in place of Overlap. Up to
+	// half of that life is certain. If it fails, the new credential is revoked, and the old one stays. It cannot be used with NoReplace.
+	//
+	// With Handover, Fetch may also return a secret without a lease, such as the password of a static role. Its life is 0, and it is
+	// fetched and handed over again after CheckInterval, or the ttl in its data if that is less. Without a Login, the Keeper ends only
+	// when the server refuses the token.
+	Handover func(next *Secret, life time.Duration) (overlap time.Duration, err error)
 
 	// CheckInterval is how often to check whether the credential was revoked. 0 is a twentieth of its TTL, from a second to
 	// DefaultCheckInterval, or no checks if the token's uses are limited. A negative value turns the regular checks off.
@@ -71,7 +79,7 @@ type KeeperConfig struct {
 type Keeper struct {
 	c         *Client // uses the current token
 	config    KeeperConfig
-	callbacks callbacks    // the goroutines that are running Fetch, Login or OnError
+	callbacks callbacks    // the goroutines that are running Fetch, Login, Handover or OnError
 	changes   chan *Secret // see Changes; it holds only the newest credential
 
 	observer attended.Observer // nil unless a person uses the credential; see attending.go
@@ -88,6 +96,7 @@ type Keeper struct {
 
 	// These fields are used by Keep, then by the goroutine that runs the Keeper, and by Stop after it.
 	token                *held          // the token with which the next credential is fetched
+	overlap              time.Duration  // KeeperConfig.Overlap, or what the Handover has last returned
 	key                  *leaseKey      // the idempotency key of the attempts at the next credential; nil before the first
 	attempts             int            // the number of recent attempts to replace the credential
 	lastAttempt          time.Time      // when the latest of them ended
@@ -117,6 +126,9 @@ func (c *Client) Keep(ctx context.Context, config KeeperConfig) (*Keeper, error)
 	if config.Fetch == nil {
 		return nil, errors.New("keep a credential: KeeperConfig.Fetch is missing")
 	}
+	if config.Handover != nil && config.NoReplace {
+		return nil, errors.New("keep a credential: KeeperConfig has both Handover and NoReplace")
+	}
 
 	if config.StopTimeout == 0 {
 		config.StopTimeout = DefaultStopTimeout
@@ -125,7 +137,7 @@ func (c *Client) Keep(ctx context.Context, config KeeperConfig) (*Keeper, error)
 	k := &Keeper{
 		c: c.WithWrapTTL(0), config: config, changes: make(chan *Secret, 1),
 		done: make(chan struct{}), stopped: make(chan struct{}), changed: make(chan struct{}),
-		observer: attended.FromContext(ctx),
+		observer: attended.FromContext(ctx), overlap: config.Overlap,
 	}
 
 	// The Keeper outlives ctx, and takes only its values.
@@ -211,6 +223,10 @@ func (k *Keeper) Client() *Client {
 // credential, unless its token has limited uses. Nothing is replaced if that renewal merely fails, as when the target is down.
 func (k *Keeper) Check() {
 	h, _ := k.current()
+	if h.renewer == nil {
+		return
+	}
+
 	h.renewer.s.update(func(now time.Time) {
 		h.renewer.requestCheck(now)
 		h.renewer.requestTargetCheck(now)

@@ -82,7 +82,8 @@ func (r *Renewer) handleCheck(now time.Time, f *flight, result itemResult) {
 		r.verifyByRenewal(now, err)
 
 	case found != nil:
-		r.noteTokenExpiry(now, f.sent, found.tokensLeft)
+		r.noteTokenExpiry(now, f.sent, found.lookup.tokensLeft())
+		r.noteLimit(limitOf(found.lookup, f.sent))
 
 		// If the cluster responds to a look-up while several renewals have no response, it is not down: the renewal itself hangs.
 		shortened := r.acceptIfShortened(grantOf(found, f.sent, now))
@@ -161,7 +162,7 @@ func (r *Renewer) readLookup(result itemResult) (*Secret, error) {
 		return nil, nil
 	}
 
-	secret := &Secret{LeaseID: r.leaseID, Renewable: l.Renewable, LeaseDuration: l.TTL, tokensLeft: l.tokensLeft()}
+	secret := &Secret{LeaseID: r.leaseID, Renewable: l.Renewable, LeaseDuration: l.TTL, lookup: l}
 	if l.TokenExpireTime != nil {
 		secret.TokenTTL = &l.TokenTTL
 	}

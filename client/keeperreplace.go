@@ -13,7 +13,7 @@ import (
 
 // This file replaces a Keeper's credential when keeping.go finds it due. The order leaves the program no gap:
 //
-//  1. Log in, if the token is due. That comes first, since a credential cannot outlive the token that it was issued to.
+//  1. Log in, if the token is due or would cut the new credential short. A credential cannot outlive the token that it was issued to.
 //  2. Fetch the new credential, start its renewals, and hand it to the program.
 //  3. Go on renewing the old credential for the overlap, while the program changes over.
 //  4. Revoke the old credential, and then its token if that was replaced.
@@ -35,8 +35,11 @@ func (k *Keeper) replace(ctx context.Context) error {
 	canLogIn := k.config.Login != nil
 	if canLogIn && k.needsLogin() {
 		canLogIn = false
-		if err := k.login(ctx); err != nil && !k.tokenStillServes() {
+		switch err := k.login(ctx); {
+		case err != nil && !k.tokenStillServes():
 			return err
+		case err != nil && err != errSameToken && ctx.Err() == nil:
+			k.report(err)
 		}
 	}
 
@@ -55,14 +58,19 @@ func (k *Keeper) replace(ctx context.Context) error {
 		}
 
 	case err == nil && canLogIn && k.cutShortByToken(h):
-		// The old token leaves the new credential too little time, so that is revoked and fetched again with a new token. If the login
-		// fails, a short credential is better than none.
+		// No look-up has shown the token's limit, and it leaves the new credential too little time. So that is revoked, and fetched again
+		// with a new token. If the login fails, a short credential is better than none.
 		if loginErr := k.login(ctx); loginErr == nil {
 			k.retire(0, h)
 			h, err = k.fetch(ctx)
 		}
 	}
 	if err != nil {
+		return err
+	}
+
+	if err := k.handOver(ctx, h); err != nil {
+		k.retire(0, h)
 		return err
 	}
 
@@ -101,6 +109,10 @@ func (k *Keeper) fetch(ctx context.Context) (*held, error) {
 		k.fetchTook = clockSince(begin)
 	}
 
+	if k.config.Handover != nil && hasNoLease(secret) {
+		return &held{secret: secret, token: k.token, readAgain: begin.Add(k.untilReadAgain(secret))}, nil
+	}
+
 	h := &held{secret: secret, token: k.token, own: true, onWarning: k.config.OnWarning}
 	h.renewer, err = k.newRenewer(k.token.c, secret, k.config.Increment)
 	if err != nil {
@@ -117,6 +129,11 @@ func (k *Keeper) newRenewer(c *Client, secret *Secret, increment time.Duration) 
 		return nil, err
 	}
 
+	// The longest grace has the lease renewed while more than half of its TTL is left.
+	if k.config.Handover != nil {
+		r.overlap = forever
+	}
+
 	r.keeper.onChange = k.signal
 	return r, nil
 }
@@ -124,7 +141,11 @@ func (k *Keeper) newRenewer(c *Client, secret *Secret, increment time.Duration) 
 // watch starts to renew a credential, and to check regularly whether it was revoked.
 func (k *Keeper) watch(h *held) {
 	r := h.renewer
-	r.overlap = k.config.Overlap
+	if r == nil {
+		return
+	}
+
+	r.overlap = max(r.overlap, k.overlap)
 	r.keeper.token = h.token.renewer
 	r.keeper.checkEvery = k.config.CheckInterval
 	r.keeper.replaces = !k.config.NoReplace
@@ -163,8 +184,11 @@ func (k *Keeper) changeOver(h *held) {
 	var overlap time.Duration
 	if old.alive() {
 		k.attempts = 0
-		usualOverlap := min(old.state().ttl/overlapDivisor, clockUntil(old.end()))
-		overlap = max(usualOverlap, k.config.Overlap)
+		overlap = k.overlap
+		if k.config.Handover == nil {
+			usualOverlap := min(old.state().ttl/overlapDivisor, clockUntil(old.end()))
+			overlap = max(overlap, usualOverlap)
+		}
 	}
 
 	// If the token was replaced too, the old one stays valid for as long as its credential, which would otherwise end with it.

@@ -24,7 +24,7 @@ func (k *Keeper) tokenState() leaseState {
 
 	// The credential ends with its token, so a token at its max TTL must be replaced early enough to leave the overlap.
 	if s.final() {
-		s.overlap = k.config.Overlap
+		s.overlap = k.overlap
 	}
 	return s
 }
@@ -33,15 +33,23 @@ func (k *Keeper) tokenState() leaseState {
 // of that token would end at the same time.
 func (k *Keeper) tokenUsedUp() bool {
 	s := k.credential.state()
-	return k.credential.token == k.token && s.byToken && s.final() && !s.revoked() && !s.lost
+	atTokensEnd := s.byToken && s.final() && !s.revoked() && !s.lost
+
+	// With a Handover, a credential whose renewals still work is replaced only because of its limit.
+	dueByTokensLimit := k.config.Handover != nil && s.limit.byToken && s.err == nil && !s.stuck && clockNow().Before(s.end())
+	return k.credential.token == k.token && (atTokensEnd || dueByTokensLimit)
 }
 
-// needsLogin reports whether the next fetch needs a new token: the current one is due, or cannot give a credential that lasts longer.
-func (k *Keeper) needsLogin() bool { return k.tokenUsedUp() || k.untilDue(k.tokenState(), false) <= 0 }
+// needsLogin reports whether the next fetch needs a new token: the current one is due, or cannot give a credential its whole life.
+func (k *Keeper) needsLogin() bool {
+	return k.tokenUsedUp() || k.tokenCutsNextShort() || k.untilDue(k.tokenState(), false) <= 0
+}
 
 // tokenStillServes reports whether a token that is due can give a credential that outlives the current one.
 func (k *Keeper) tokenStillServes() bool {
-	return k.token.alive() && !k.tokenUsedUp() && k.untilDue(k.credential.state(), false) <= 0
+	s := k.credential.state()
+	isDue := k.untilDue(s, false) <= 0 || (k.config.Handover != nil && k.untilReplacedEarly(s) <= 0)
+	return k.token.alive() && !k.tokenUsedUp() && isDue
 }
 
 // cutShortByToken reports whether the old token leaves a new credential too little time to be worth a change.
@@ -52,7 +60,7 @@ func (k *Keeper) cutShortByToken(h *held) bool {
 		return false
 	}
 
-	shortestUseful := max(k.credential.state().ttl/2, 2*k.config.Overlap)
+	shortestUseful := max(k.credential.state().ttl/2, 2*k.overlap)
 	return s.ttl < shortestUseful
 }
 

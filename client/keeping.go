@@ -25,7 +25,7 @@ import (
 //
 // There is one exception, without a Login and without NoReplace. A token that is not final may still be renewed, so its renewals get all
 // of its time. If they fail until it expires, as in an outage, the Keeper ends at that expiry, and the program has no grace.
-// A Keeper whose credential a person uses has no grace either (attending.go).
+// A Keeper whose credential a person uses has no grace either (attending.go), nor has one with a Handover (keeperhandover.go).
 
 // Limits of the waits between attempts to replace what a Keeper holds.
 const (
@@ -81,6 +81,10 @@ func (k *Keeper) begin(ctx context.Context) error {
 		if err := k.keepToken(ctx, k.token); err != nil {
 			return err
 		}
+	}
+
+	if err := k.handOver(ctx, k.credential); err != nil {
+		return err
 	}
 
 	k.watch(k.credential)
@@ -150,8 +154,11 @@ func (k *Keeper) attemptReplacement() {
 func (k *Keeper) plan() (wait time.Duration, endErr error) {
 	credential := k.credential.state()
 	token := k.tokenState()
-	if k.config.NoReplace {
+	switch {
+	case k.config.NoReplace:
 		return k.planWithoutReplacement(credential, token)
+	case k.config.Handover != nil:
+		return k.planWithHandover(credential, token)
 	}
 
 	// Without a Login the token cannot be replaced, and neither can a credential that ends only because the token does.

@@ -67,6 +67,7 @@ import (
 //	keepercheck.go  look-ups that find out whether a lease was revoked
 //	keeperlost.go   renewals that find out whether the target has lost a credential
 //	keeping.go      when a Keeper replaces a credential; keeperreplace.go says how
+//	keeperlimit.go  what look-ups say about the max TTL; keeperhandover.go plans a long overlap by that
 //	attending.go    notices in place of an early end, for a credential that a person uses
 //	spares.go       further requests for a credential while the first has no response
 //	waking.go       the clock, and what happens after a sleep
@@ -220,7 +221,6 @@ func (r *Renewer) handleRenewal(now time.Time, f *flight, result itemResult) {
 	if result.err == nil && len(result.secret.Raw()) > 0 {
 		g := grantOf(result.secret, f.sent, now)
 		r.extend(r.renewed(g, r.config.Increment), result.secret)
-		r.readAncestorWarning(now, f.sent, result.secret)
 		return
 	}
 	r.handleFailure(now, f, fmt.Errorf("renew: %w", cmp.Or(result.err, errEmptyResponse)))

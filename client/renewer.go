@@ -62,7 +62,8 @@ type Renewer struct {
 // leaseState is what a Renewer knows about its lease. A Keeper plans with copies of it.
 type leaseState struct {
 	expiry
-	overlap time.Duration // KeeperConfig.Overlap in the Renewer of a Keeper's credential; 0 in other Renewers
+	overlap time.Duration // what a Keeper wants the grace to be at least; 0 in other Renewers
+	limit   limit         // known only to the Renewer of a Keeper's credential
 
 	denied  error // the refusal of a check, after earlier checks were allowed
 	failure error // the error of the last attempt that has failed since the lease was renewed

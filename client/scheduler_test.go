@@ -100,8 +100,6 @@ func TestARenewerReadsCodesAndFieldsBeforeTexts(t *testing.T) {
 		"a limit in other words":       {400, client.CodeMaxTTLReached, `{"errors":["no"]}`, false},
 		"a target's text like a limit": {400, client.CodeRenewalFailed, `{"errors":["lease is not renewable"]}`, true},
 		"the token's end":              {200, "", `{"renewable":true,"lease_duration":600,"token_ttl":0}`, false},
-		"the same from an older server": {200, "", `{"renewable":true,"lease_duration":600,
-			"warnings":["its token, which cannot live longer than \"0s\""]}`, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var requests atomic.Int32

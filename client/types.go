@@ -22,8 +22,12 @@ type Envelope[T any] struct {
 	MountType     string    `json:"mount_type"`
 
 	// TokenTTL is set if the lease ends early with its token, or the token with its parent. It is the number of seconds that this token or
-	// parent can live at most. Servers before 0.6.0 only have a warning for it, except in a lookup.
+	// parent can live at most.
 	TokenTTL *int64 `json:"token_ttl,omitempty"`
+
+	// TokenExpiresIn is set for a new lease whose token, or a token above that, expires within minutes unless it is renewed. It is the
+	// number of seconds until then.
+	TokenExpiresIn *int64 `json:"token_expires_in,omitempty"`
 
 	// The client sets the fields below. They are not part of the response.
 	received time.Time // when the response was received, if it has a lease or a token
@@ -32,9 +36,9 @@ type Envelope[T any] struct {
 	path     string    // the path of the request, if the response has a lease
 	issuer   *string   // the namespace of the request, if the response has a lease or a token
 
-	// These are set only in a Secret that stands for a look-up (attending.go).
-	belowExpiringToken bool          // the life of the token is limited by a token above it
-	tokensLeft         time.Duration // see LeaseLookup.tokensLeft
+	// These are set only in a Secret that stands for a look-up (attending.go, keeperlimit.go).
+	belowExpiringToken bool         // the life of the token is limited by a token above it
+	lookup             *LeaseLookup // the look-up of the lease
 }
 
 // Raw returns the response as the server sent it, for fields that this type does not have.
@@ -117,6 +121,9 @@ type LeaseLookup struct {
 	EndTime       *time.Time `json:"end_time,omitempty"`
 	MaxExpireTime *time.Time `json:"max_expire_time,omitempty"` // the latest end that renewals can give an active lease, if any
 	LimitedBy     string     `json:"limited_by,omitempty"`      // what decides MaxExpireTime, such as LimitRole
+
+	// TokenMaxExpireTime is the latest end that renewals can give the token of an active lease, if it has one.
+	TokenMaxExpireTime *time.Time `json:"token_max_expire_time,omitempty"`
 
 	Renewable     bool              `json:"renewable"`
 	Path          string            `json:"path"`

@@ -69,10 +69,11 @@ type LeaseBatch struct {
 type BatchResult struct {
 	Status int `json:"status"` // the HTTP status that a call of its own would have; 0 if it was sent as one and got no response
 
-	LeaseID       string `json:"lease_id,omitempty"`       // issue and renew
-	Renewable     bool   `json:"renewable,omitempty"`      // issue and renew
-	LeaseDuration int64  `json:"lease_duration,omitempty"` // seconds; issue and renew
-	TokenTTL      *int64 `json:"token_ttl,omitempty"`      // seconds, as in Envelope.TokenTTL
+	LeaseID        string `json:"lease_id,omitempty"`         // issue and renew
+	Renewable      bool   `json:"renewable,omitempty"`        // issue and renew
+	LeaseDuration  int64  `json:"lease_duration,omitempty"`   // seconds; issue and renew
+	TokenTTL       *int64 `json:"token_ttl,omitempty"`        // seconds, as in Envelope.TokenTTL
+	TokenExpiresIn *int64 `json:"token_expires_in,omitempty"` // seconds, as in Envelope.TokenExpiresIn
 
 	Data     json.RawMessage `json:"data,omitempty"` // issue: the credential; lookup: a LeaseLookup
 	Job      string          `json:"job,omitempty"`  // revocation job, if there is one

@@ -55,6 +55,19 @@ func TestTokenTTLComesWithItsWarning(t *testing.T) {
 	}
 }
 
+func TestALookupShowsTheLatestEndOfATokenThatOutlivesTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		made := p.NewToken(p.Root(), tokens.Request{TTL: time.Hour, ExplicitMaxTTL: 9 * time.Hour})
+		id := p.via("POST", "db/creds/app", made.Bearer, `{"ttl":"1m"}`).str("lease_id")
+
+		got := p.via("POST", "sys/leases/lookup", made.Bearer, `{"lease_id":"`+id+`"}`).str("token_max_expire_time")
+		if want := made.Lease.IssueTime.Add(9 * time.Hour).Std().Format(time.RFC3339Nano); got != want {
+			t.Errorf("got token_max_expire_time %q, want %q", got, want)
+		}
+	})
+}
+
 func TestALeaseSaysThatItsRenewableTokenIsAboutToExpire(t *testing.T) {
 	for _, c := range []struct {
 		token, lease time.Duration
@@ -72,6 +85,10 @@ func TestALeaseSaysThatItsRenewableTokenIsAboutToExpire(t *testing.T) {
 			want(t, "the lease", got, 200)
 			if strings.Contains(got.text, "expires in 20s: the lease ends then, unless that token is renewed") != c.warned {
 				t.Errorf("%+v: got %s", c, got.text)
+			}
+
+			if (got.body["token_expires_in"] == 20.0) != c.warned {
+				t.Errorf("%+v: got %s, want token_expires_in 20 together with the warning", c, got.text)
 			}
 
 			// Keepers would take either of these for the final end.

@@ -225,7 +225,7 @@ func (r *response) appendResult(b []byte) []byte {
 		b = strconv.AppendInt(b, r.LeaseDuration, 10)
 	}
 
-	b = r.appendTokenTTL(b)
+	b = r.appendTokenTimes(b)
 	if r.encoded != nil {
 		b = append(append(b, `,"data":`...), r.encoded...)
 	}

@@ -195,7 +195,7 @@ func (r *response) appendEnvelope(b []byte, id string) ([]byte, error) {
 	b = strconv.AppendBool(b, r.Renewable)
 	b = append(b, `,"lease_duration":`...)
 	b = strconv.AppendInt(b, r.LeaseDuration, 10)
-	b = r.appendTokenTTL(b)
+	b = r.appendTokenTimes(b)
 
 	// The data of list is left out. writeBody inserts it at this offset.
 	b = append(b, `,"data":`...)
@@ -242,16 +242,19 @@ func appendOrNull[T any](b []byte, value *T) ([]byte, error) {
 	return append(b, text...), nil
 }
 
-// appendTokenTTL appends the member token_ttl, if the response has one.
-func (r *response) appendTokenTTL(b []byte) []byte {
-	if r.TokenTTL == nil {
-		return b
+// appendTokenTimes appends the members token_ttl and token_expires_in, as far as the response has them.
+func (r *response) appendTokenTimes(b []byte) []byte {
+	if r.TokenTTL != nil {
+		b = strconv.AppendInt(append(b, `,"token_ttl":`...), *r.TokenTTL, 10)
 	}
-	return strconv.AppendInt(append(b, `,"token_ttl":`...), *r.TokenTTL, 10)
+	if r.TokenExpiresIn != nil {
+		b = strconv.AppendInt(append(b, `,"token_expires_in":`...), *r.TokenExpiresIn, 10)
+	}
+	return b
 }
 
 // envelopeKeys are the keys of the envelope, which data must not replace.
 var envelopeKeys = map[string]bool{
 	"request_id": true, "lease_id": true, "renewable": true, "lease_duration": true, "data": true,
-	"wrap_info": true, "warnings": true, "auth": true, "mount_type": true, "token_ttl": true,
+	"wrap_info": true, "warnings": true, "auth": true, "mount_type": true, "token_ttl": true, "token_expires_in": true,
 }

@@ -20,6 +20,7 @@ type LookupResult struct {
 	TokenEnd        lease.Time    // the latest end of its token, if that is before the end of an active lease; otherwise zero
 	End             lease.Time    // when an active lease ends if nobody renews it or its tokens; otherwise zero
 	Bound           lease.Bound   // the latest end that renewals can give it; zero once the lease is ending
+	TokenBound      lease.Time    // the same for its token; zero if that can live for ever
 	Throttled       bool          // its revocation waits because the target throttles
 }
 
@@ -45,12 +46,12 @@ func (l *Lessor) Lookup(ns, id string, now lease.Time) (*LookupResult, error) {
 			From:            v.Requester(le),
 		}
 
-		// Limits matter only while the lease is active. The end of its tokens is shown only if it cuts the lease short.
+		// Limits matter only while the lease is active.
 		if found.EffectiveStatus == lease.Active {
-			tokenEnd := v.TokenEnd(le)
-			found.Bound = v.OwnBound(le).WithinToken(tokenEnd)
-			if tokenEnd < le.ExpireTime {
-				found.TokenEnd = tokenEnd
+			found.TokenBound = v.TokenEnd(le)
+			found.Bound = v.OwnBound(le).WithinToken(found.TokenBound)
+			if found.TokenBound < le.ExpireTime {
+				found.TokenEnd = found.TokenBound
 			}
 			found.End = endWithTokens(v, le)
 		}

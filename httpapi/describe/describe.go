@@ -35,6 +35,25 @@ func TokenTTL(state *fsm.State, l *lease.Lease, now lease.Time, warnings []strin
 	return nil
 }
 
+// TokenExpiresIn returns the token_expires_in of a lease that was issued at now: how soon its token, or one above it, must be renewed. It
+// returns nil unless that is soon.
+func TokenExpiresIn(state *fsm.State, l *lease.Lease, now lease.Time, warnings []string) *int64 {
+	// This too causes a warning.
+	if len(warnings) == 0 {
+		return nil
+	}
+
+	var expiry, end lease.Time
+	state.Read(func(v *fsm.View) {
+		expiry = v.ExpiryOf(v.Token(l.Owner))
+		end = v.TokenEnd(l)
+	})
+	if left, soon := l.TokenExpiresIn(now, expiry, end); soon {
+		return new(Seconds(left))
+	}
+	return nil
+}
+
 // Requester returns who has requested a lease, for a response. It returns nil if nothing is known.
 func Requester(f lease.Origin) *client.Requester {
 	if f == (lease.Origin{}) {

@@ -318,7 +318,7 @@ func describeLease(f *lessor.LookupResult, now lease.Time) *client.LeaseLookup {
 		ID: l.ID, IssueTime: l.IssueTime.Std(), ExpireTime: describe.Time(l.ExpireTime), LastRenewal: describe.Time(l.LastRenewal),
 		TTL: int64(f.TTL / time.Second), Renewable: f.Renewable, Path: l.Path(), Status: f.EffectiveStatus.String(),
 		NamespacePath: f.NamespacePath, Role: l.Role, Labels: l.Labels(), Requester: describe.Requester(f.From),
-		MaxExpireTime: describe.Time(f.Bound.End), LimitedBy: string(f.Bound.Limit),
+		MaxExpireTime: describe.Time(f.Bound.End), LimitedBy: string(f.Bound.Limit), TokenMaxExpireTime: describe.Time(f.TokenBound),
 	}
 	look.LastRenewalTime = look.LastRenewal
 

@@ -118,13 +118,14 @@ func (h *engineHandlers) issued(c route.Call, issued *lessor.Issued, keyed bool,
 	}
 
 	return route.Response{
-		LeaseID:       issued.Lease.ID,
-		Renewable:     issued.Lease.Renewable,
-		LeaseDuration: describe.Seconds(issued.Duration),
-		TokenTTL:      describe.TokenTTL(h.state, issued.Lease, issued.From, issued.Warnings),
-		Data:          orNull(issued.Data),
-		Warnings:      issued.Warnings,
-		MountType:     c.Mount().Type,
+		LeaseID:        issued.Lease.ID,
+		Renewable:      issued.Lease.Renewable,
+		LeaseDuration:  describe.Seconds(issued.Duration),
+		TokenTTL:       describe.TokenTTL(h.state, issued.Lease, issued.From, issued.Warnings),
+		TokenExpiresIn: describe.TokenExpiresIn(h.state, issued.Lease, issued.From, issued.Warnings),
+		Data:           orNull(issued.Data),
+		Warnings:       issued.Warnings,
+		MountType:      c.Mount().Type,
 
 		// A new lease is revoked if its response cannot be encoded, wrapped or recorded. With a key it is kept: the client can request
 		// it again, and may already have it.

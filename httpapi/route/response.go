@@ -14,14 +14,15 @@ type Response struct {
 	Status int // the HTTP status; 0 means 200 with a body and 204 without one
 
 	// These are the fields of the envelope, in the form of client.Envelope.
-	Data          any
-	LeaseID       string
-	Renewable     bool
-	LeaseDuration int64  // in seconds
-	TokenTTL      *int64 // how long the lease's token can live, in seconds; nil unless it ends before the lease
-	Warnings      []string
-	Auth          *client.Auth
-	MountType     string
+	Data           any
+	LeaseID        string
+	Renewable      bool
+	LeaseDuration  int64  // in seconds
+	TokenTTL       *int64 // how long the lease's token can live, in seconds; nil unless it ends before the lease
+	TokenExpiresIn *int64 // how soon the token of a new lease must be renewed, in seconds; nil unless that is soon
+	Warnings       []string
+	Auth           *client.Auth
+	MountType      string
 
 	// Accessor identifies a secret in the data, for the description of the response if it is wrapped.
 	Accessor string

@@ -118,24 +118,34 @@ func (l *Lease) TokenTTL(now, tokenEnd Time) (ttl time.Duration, endsFirst bool)
 	return max(tokenEnd.Sub(now), 0).Round(time.Second), true
 }
 
-// soonExpiry is the time within which a token must expire for RenewalWarnings to mention it. Programs that renew their tokens rarely let
+// soonExpiry is the time within which a token must expire for TokenExpiresIn to report it. Programs that renew their tokens rarely let
 // them get that low.
 const soonExpiry = 5 * time.Minute
 
-// RenewalWarnings returns a warning if the token of l expires soon, and before half of the lease has passed, unless it is renewed.
-// tokenExpiry is zero if it never expires. The wording must differ from that of TokenWarnings, which clients take for the final end.
-// "leasehold run" knows this one by its last words.
-func (l *Lease) RenewalWarnings(now, tokenExpiry Time) []string {
-	left := max(tokenExpiry.Sub(now), 0)
-	if tokenExpiry == 0 || left >= min(soonExpiry, l.Remaining(now)/2) {
+// TokenExpiresIn reports whether the token of l needs a renewal soon, and before half of the lease has passed, and if so how long it has
+// left, rounded to the second. tokenExpiry is zero if the token never expires, and tokenEnd is as for TokenTTL.
+func (l *Lease) TokenExpiresIn(now, tokenExpiry, tokenEnd Time) (left time.Duration, soon bool) {
+	// If no renewal can extend the token, TokenTTL says everything.
+	if tokenExpiry == 0 || tokenExpiry == tokenEnd {
+		return 0, false
+	}
+
+	left = max(tokenExpiry.Sub(now), 0)
+	return left.Round(time.Second), left < min(soonExpiry, l.Remaining(now)/2)
+}
+
+// RenewalWarnings returns a warning if TokenExpiresIn reports that the token expires soon. "leasehold run" renews the token, and hides the
+// warning, which it knows by its last words.
+func (l *Lease) RenewalWarnings(now, tokenExpiry, tokenEnd Time) []string {
+	left, soon := l.TokenExpiresIn(now, tokenExpiry, tokenEnd)
+	if !soon {
 		return nil
 	}
 	return []string{fmt.Sprintf("the token of this lease, or one above it, expires in %s: the lease ends then, unless that token is renewed",
-		FormatTTL(left.Round(time.Second)))}
+		FormatTTL(left))}
 }
 
-// TokenWarnings returns a warning if TokenTTL reports that the token ends first. Its wording must stay, because released versions of
-// package client read the time from the text.
+// TokenWarnings returns a warning if TokenTTL reports that the token ends first.
 func (l *Lease) TokenWarnings(now, tokenEnd Time) []string {
 	tokenTTL, endsFirst := l.TokenTTL(now, tokenEnd)
 	if !endsFirst {

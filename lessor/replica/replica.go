@@ -193,13 +193,7 @@ func (r *Replica) IssueWarnings(l *lease.Lease, now lease.Time) []string {
 		end = v.TokenEnd(l)
 		expiry = v.ExpiryOf(v.Token(l.Owner))
 	})
-
-	// If no renewal can extend the token, the first warning says everything.
-	warnings := l.TokenWarnings(now, end)
-	if expiry != end {
-		warnings = append(warnings, l.RenewalWarnings(now, expiry)...)
-	}
-	return warnings
+	return append(l.TokenWarnings(now, end), l.RenewalWarnings(now, expiry, end)...)
 }
 
 // CheckLevel returns an error if some member does not support the command.

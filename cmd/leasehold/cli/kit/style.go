@@ -72,7 +72,8 @@ func RoundDuration(d time.Duration) string {
 // pretty allows it. Otherwise it returns text.
 func (out *Output) WithRelativeTime(key, text string) string {
 	switch key {
-	case "expire_time", "max_expire_time", "last_renewal", "last_renewal_time", "next_attempt", "next_expiry", "issue_time":
+	case "expire_time", "max_expire_time", "token_max_expire_time", "issue_time",
+		"last_renewal", "last_renewal_time", "next_attempt", "next_expiry":
 	default:
 		return text
 	}

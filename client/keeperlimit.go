@@ -1,0 +1,53 @@
+package client
+
+import "time"
+
+// A renewal reveals the max TTL only when less than a TTL is left. A look-up shows it from the start, and also that of the token. Vault and
+// OpenBao show neither, and a token with limited uses makes no look-ups, so the limit may stay unknown.
+
+// limit is the latest end that renewals can give a lease. The zero value means that it is unknown, or that there is none.
+type limit struct {
+	end      time.Time
+	life     time.Duration // the time from the issue of the lease until end
+	byToken  bool          // the lease could live longer than its token can
+	tokenEnd time.Time     // the latest end of its token; zero if that is unknown, or if there is none
+}
+
+// limitOf reads the limit from a look-up that was sent at the given time.
+func limitOf(l *LeaseLookup, sent time.Time) limit {
+	if l.MaxExpireTime == nil {
+		return limit{}
+	}
+
+	// The server's times are only compared with each other, so this machine's clock does not matter.
+	expires := sent.Add(time.Duration(l.TTL) * time.Second)
+	found := limit{
+		end:     expires.Add(l.MaxExpireTime.Sub(*l.ExpireTime)),
+		life:    l.MaxExpireTime.Sub(l.IssueTime).Round(time.Second),
+		byToken: l.LimitedBy == LimitToken,
+	}
+
+	switch {
+	case found.byToken:
+		found.tokenEnd = found.end
+	case l.TokenMaxExpireTime != nil:
+		found.tokenEnd = expires.Add(l.TokenMaxExpireTime.Sub(*l.ExpireTime))
+	}
+	return found
+}
+
+// noteLimit records the limit from a check. The scheduler's mutex is held.
+func (r *Renewer) noteLimit(found limit) {
+	// The life is exact, so it shows whether somebody has changed a role. The end differs by rounding at each check.
+	changed := found.life != r.limit.life
+	r.limit = found
+	if changed {
+		r.notify()
+	}
+}
+
+// tokenCutsNextShort reports whether the token of the current credential would end before another one has lived as long as that can.
+func (k *Keeper) tokenCutsNextShort() bool {
+	l := k.credential.state().limit
+	return k.credential.token == k.token && !l.tokenEnd.IsZero() && clockUntil(l.tokenEnd) < l.life
+}
