@@ -99,6 +99,12 @@ func runGate(helper string, args []string) int {
 		signal.Ignore(syscall.SIGTSTP)
 	}
 
+	// A program uses systemd's sockets only if LISTEN_PID names it. The descriptors themselves are inherited.
+	if os.Getenv("LISTEN_PID") == strconv.Itoa(os.Getppid()) {
+		os.Setenv("LISTEN_PID", strconv.Itoa(os.Getpid()))
+		os.Unsetenv("LISTEN_PIDFDID")
+	}
+
 	err = syscall.Exec(args[1], args[2:], os.Environ())
 	fmt.Fprintf(os.Stderr, "Error starting the command: %s: %v\n", args[1], err)
 	return ExitNotRunnable
