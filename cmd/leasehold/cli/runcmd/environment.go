@@ -15,19 +15,13 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
-// placeholder matches a {{FIELD}} in a template of -env-url.
+// placeholder matches a {{FIELD}} in a template of -env-url or -file.
 var placeholder = regexp.MustCompile(`\{\{[^{}]+\}\}`)
 
 // environmentOf returns the environment of a command that runs with a lease: that of this process, a variable for each field of the leased
 // secret that is not null, those that -env and -env-url ask for, and the lease's ID and duration.
 func environmentOf(secret *client.Secret, flags *runFlags) ([]string, error) {
-	// If the response is a token, its fields are the token and its accessor.
-	fields := secret.Data
-	duration := secret.LeaseDuration
-	if auth := secret.Auth; auth != nil {
-		fields = map[string]any{"token": auth.ClientToken, "accessor": auth.Accessor}
-		duration = auth.LeaseDuration
-	}
+	fields, duration := fieldsOf(secret)
 
 	variables := map[string]string{}
 	from := map[string]string{} // the field that has set each variable, by the variable's name
@@ -79,6 +73,14 @@ func environmentOf(secret *client.Secret, flags *runFlags) ([]string, error) {
 	return result, nil
 }
 
+// fieldsOf returns the fields of a secret, and its TTL in seconds. Those of a token are the token and its accessor.
+func fieldsOf(secret *client.Secret) (fields map[string]any, duration int64) {
+	if auth := secret.Auth; auth != nil {
+		return map[string]any{"token": auth.ClientToken, "accessor": auth.Accessor}, auth.LeaseDuration
+	}
+	return secret.Data, secret.LeaseDuration
+}
+
 // fieldText returns the value of a field as a variable holds it. flag is the flag that asks for the field, for the error if it is missing.
 func fieldText(fields map[string]any, field, flag string) (string, error) {
 	if fields[field] == nil {
@@ -128,20 +130,24 @@ func variableName(text string) string {
 	}, text)
 }
 
-// variableText formats a field for a variable: text and numbers as they are, everything else as JSON.
-func variableText(field string, value any) (string, error) {
-	text := ""
+// valueText formats the value of a field: text and numbers as they are, everything else as JSON.
+func valueText(value any) (string, error) {
 	switch v := value.(type) {
 	case string:
-		text = v
+		return v, nil
 	case json.Number:
-		text = v.String()
-	default:
-		raw, err := kit.Encode(value)
-		if err != nil {
-			return "", envError(err)
-		}
-		text = string(raw)
+		return v.String(), nil
+	}
+
+	raw, err := kit.Encode(value)
+	return string(raw), err
+}
+
+// variableText formats a field for a variable.
+func variableText(field string, value any) (string, error) {
+	text, err := valueText(value)
+	if err != nil {
+		return "", envError(err)
 	}
 
 	if strings.ContainsRune(text, 0) {

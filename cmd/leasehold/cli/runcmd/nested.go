@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -13,8 +14,12 @@ const nestedRunGrace = 5 * time.Second
 
 // isRun reports whether a process with this command line is a "leasehold run". Other commands of this program get no extra time.
 func isRun(args []string) bool {
-	// A "run" always has a bare -- before its command.
+	// A "run" has a bare -- before its command. Only one with -file may have neither.
 	dash := slices.Index(args, "--")
+	isFileFlag := func(arg string) bool { return strings.HasPrefix(arg, "-file") || strings.HasPrefix(arg, "--file") }
+	if dash < 0 && slices.ContainsFunc(args, isFileFlag) {
+		dash = len(args)
+	}
 	if dash < 1 {
 		return false
 	}

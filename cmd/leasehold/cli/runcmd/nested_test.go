@@ -10,6 +10,7 @@ func TestOnlyARunIsSparedFromSIGKILL(t *testing.T) {
 		"leasehold run -path=a -- ./server":                       true,
 		"/usr/bin/leasehold -address=https://a run -path=a -- sh": true,
 		"leasehold lock locks/a -- leasehold run -path=a -- sh":   false,
+		"leasehold run -path=a -file=b=@c":                        true,
 		"leasehold server -dev":                                   false,
 		"npm run start -- --port=80":                              false,
 		"timeout 60 leasehold run -path=a -- ./server":            false,

@@ -3,7 +3,10 @@
 package runcmd
 
 import (
+	"context"
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,6 +52,7 @@ func (f *holderFlags) register(cmd *cobra.Command) {
 // runFlags are the flags and arguments of "run".
 type runFlags struct {
 	holderFlags
+	fileFlags
 
 	paths, leases []string // every -path and -lease that was given
 	path, lease   string   // the last of each, which is the one that counts
@@ -59,6 +63,7 @@ type runFlags struct {
 	envURL []string // the values of -env-url, as NAME=TEMPLATE
 
 	increment kit.Seconds // the TTL that each renewal requests; 0 leaves it to the server
+	check     kit.Seconds // the time between two checks for a revocation; 0 leaves it to the Keeper
 	onLost    string      // lostKill or lostIgnore
 	restart   bool        // take another lease when this one ends, and restart the command
 	killAfter kit.Seconds // the time between SIGTERM and SIGKILL
@@ -86,6 +91,15 @@ NAME=URL adds a variable in which each {{FIELD}} is replaced by that field, esca
 dash in a field's name becomes an underscore, lists and objects are JSON, and a token from
 -lease=auth/token/create is LEASE_TOKEN.
 
+With -file=PATH=@TEMPLATE, the credential goes to a file instead, and no variable is set. Each
+{{FIELD}} of the template is replaced by that field, unchanged. The file is there before the command
+starts, is replaced atomically, and is removed at the end. The next credential is written well
+before the old one ends, which stays valid for -overlap. The command is stopped neither for that nor
+for an outage, so it must read the file for each new connection, or reload at -signal. The path may
+also be the static-creds of a role. Without a command, "run" keeps the file until it gets a signal.
+If the lease is revoked and the login is refused, "run" removes the file and keeps trying. Without
+-method, -on-lost applies once the token has ended.
+
 The exit code is the command's, or 128 plus the signal's number if a signal ended it; 127 if it is
 not found, 126 if it cannot be started. Signals are passed on to the command; while no command is
 running, a signal stops the wait for the cluster.
@@ -107,13 +121,14 @@ stored program, "run" warns instead.`
 func RunCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter, auth *login.Authenticator) *cobra.Command {
 	flags := runFlags{killAfter: kit.Seconds(defaultKillAfter)}
 	cmd := &cobra.Command{
-		Use:   "run -path=PATH | -lease=PATH [KEY=VALUE...] -- COMMAND [ARGUMENT...]",
+		Use:   "run -path=PATH | -lease=PATH [KEY=VALUE...] [-- COMMAND [ARGUMENT...]]",
 		Short: "Run a command with a lease: renewed while it runs, revoked when it ends",
 		Long:  runHelp,
 		Example: `  leasehold run -path=db/creds/app -env=PGUSER=username -env=PGPASSWORD=password -- psql -h db app
   leasehold run -path=db/creds/app -env-url='DATABASE_URL=postgres://{{username}}:{{password}}@db/app' -- npm start
   leasehold run -lease=demo/jobs/nightly ttl=10m -- ./nightly.sh
   leasehold run -path=aws/creds/deploy -prefix=AWS_ -- ./deploy.sh
+  leasehold run -path=db/creds/app -file=/run/app/pg_service.conf=@pg_service.template -- ./server
   leasehold run -restart -kill-after=30s -path=db/creds/app -- ./server
   leasehold run -method=kubernetes -login=role=shop -restart -path=db/creds/app -- ./server`,
 	}
@@ -121,7 +136,8 @@ func RunCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.R
 	set := cmd.Flags()
 	set.StringArrayVar(&flags.paths, "path", nil, "`path` to read a lease from, such as the creds of a role")
 	set.StringArrayVar(&flags.leases, "lease", nil, "`path` to write to for a lease, such as one of the lease engine")
-	flags.register(cmd)
+	flags.holderFlags.register(cmd)
+	flags.fileFlags.register(cmd)
 	set.StringVar(&flags.prefix, "prefix", runPrefix, "prefix of the variable names, or "+noPrefix)
 	kit.InsteadOfEmpty(set, "prefix", "For names without a prefix, write -prefix="+noPrefix+".")
 	set.StringArrayVar(&flags.env, "env", nil, "NAME=FIELD: also set this variable to a field; may be repeated")
@@ -132,6 +148,7 @@ func RunCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.R
 	set.BoolVar(&flags.restart, "restart", false,
 		"restart the command with a new lease when its lease ends; to outlast an outage, add a supervisor or wait=DURATION")
 	set.Var(&flags.killAfter, "kill-after", "time between SIGTERM and SIGKILL when the lease is lost or replaced")
+	set.Var(&flags.check, "check", "how often to check whether the lease was revoked; a twentieth of its TTL, from 1s to 30s")
 	kit.IncrementFlag(cmd, &flags.increment)
 	guardHelp(cmd, 0)
 
@@ -154,17 +171,33 @@ func RunCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.R
 		h.noWait = flags.wait == 0
 		h.keeperRenews = true
 
-		prepare := func(secret *client.Secret) (supervise.Command, error) {
-			environment, err := environmentOf(secret, &flags)
-			return h.command(environment), err
-		}
-		err = h.hold(cmd.Context(), &runner{holder: h, flags: &flags, prepare: prepare}, flags.doing)
+		err = run(cmd.Context(), h, &flags)
 		if kit.IsAbsent(err) {
 			return out.NotFound(flags.where)
 		}
 		return err
 	}
 	return cmd
+}
+
+// run holds the lease, and passes it to the command in files or in variables.
+func run(ctx context.Context, h *holder, flags *runFlags) error {
+	r := &runner{holder: h, flags: flags}
+	if len(flags.files) == 0 {
+		r.prepare = func(secret *client.Secret) (supervise.Command, error) {
+			environment, err := environmentOf(secret, flags)
+			return h.command(environment), err
+		}
+		return h.hold(ctx, r, flags.doing)
+	}
+
+	r.prepare = func(*client.Secret) (supervise.Command, error) { return h.command(os.Environ()), nil }
+	f, err := newFileRunner(r)
+	if err != nil {
+		return err
+	}
+	defer f.close()
+	return h.hold(ctx, f, flags.doing)
 }
 
 // lastPath returns the last value of a flag, and warns if there are others.
@@ -183,14 +216,26 @@ func lastPath(out *kit.Output, flag string, values []string) string {
 
 // read checks the flags, and fills in what follows from them and from the arguments: the path, the data, the wait and the command.
 func (f *runFlags) read(cmd *cobra.Command, in *kit.Input, args []string) (err error) {
+	// Only with -file may there be no command, and then there is no -- either.
 	dash := cmd.ArgsLenAtDash()
+	isSidecar := len(f.files) > 0 && dash < 0 && !slices.ContainsFunc(args, isBareWord)
+	if isSidecar {
+		dash = len(args)
+	}
+
 	switch {
-	case dash < 0 || dash == len(args):
+	case !isSidecar && (dash < 0 || dash == len(args)):
 		return kit.Usagef("Missing the command: it goes after a bare --, as in: leasehold run -path=db/creds/app -- psql")
 	case (f.path == "") == (f.lease == ""):
 		return kit.Usagef("Give exactly one of -path (read a path to get a lease) and -lease (write to a path to get one).")
 	case f.onLost != lostKill && f.onLost != lostIgnore:
 		return kit.Usagef("Invalid -on-lost: %s. Use kill or ignore.", kit.Quote(f.onLost))
+	case cmd.Flags().Changed("check") && f.check.Duration() < time.Second:
+		return kit.Usagef("Invalid -check: it must be at least 1s.")
+	}
+
+	if err := f.fileFlags.read(cmd, !isSidecar); err != nil {
+		return err
 	}
 
 	// One of the two paths is empty, so their concatenation is the other.

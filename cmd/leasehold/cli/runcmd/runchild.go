@@ -67,6 +67,22 @@ func (r *runner) execute() (code int, gone bool) {
 	return code, true
 }
 
+// awaitEnd takes the place of execute if there is no command. It returns the exit code when a signal arrives or the lease has ended.
+func (r *runner) awaitEnd() int {
+	for {
+		select {
+		case s := <-r.signals:
+			// This includes SIGHUP: the credential must not outlive the terminal.
+			if !supervise.Ignorable(s) {
+				return kit.ExitOK
+			}
+		case <-r.keeper.Done():
+			r.lost(r.keeper.Err())
+			return kit.ExitServer
+		}
+	}
+}
+
 // awaitReplacement waits for the lease with which to restart the command. If none comes in time, or a signal ends the wait, it returns nil
 // and the exit code.
 func (r *runner) awaitReplacement() (next *client.Secret, code int) {
@@ -134,6 +150,10 @@ func (e *execution) attend() (code int) {
 			e.stop()
 		case s := <-e.signals:
 			e.forward(s)
+		case <-e.refilled:
+			if e.flags.signal != nil && ended != nil {
+				e.child.Forward(e.flags.signal, false)
+			}
 		case _, more := <-changes:
 			// A new lease only wakes the loop. checkLease below acts on it.
 			if !more {
@@ -206,6 +226,7 @@ func (e *execution) checkLease() {
 	case current == nil:
 		e.restart = e.lose(errNotReplaced) && !leaving
 	case !sameLease(current, e.secret) && !leaving:
+		fmt.Fprintf(e.out.Stderr, "Restarting the command with %s, which replaces %s.\n", nameOf(current), e.name())
 		e.restart = true
 		e.stop()
 	}

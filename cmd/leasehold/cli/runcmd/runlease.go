@@ -1,6 +1,7 @@
 package runcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,16 +40,26 @@ type runner struct {
 	// mayNotRenew means that the token is known to lack the right to renew the lease.
 	mayNotRenew bool
 
+	// These are nil without -file.
+	inFiles  atomic.Pointer[client.Secret] // the credential that was last written to the files
+	refilled chan struct{}                 // receives when their content has changed
+
+	warnings   []string    // those of the last response, which were printed
 	unresolved []string    // the values of "wait" in calls that may have created the lease
 	noSlot     atomic.Bool // the last call was refused because the role had no free slot
 }
 
-// take starts a Keeper, and returns when that has the first lease. The Keeper takes over the holder's token.
-func (r *runner) take(ctx context.Context, c *client.Client) (err error) {
+// take starts a Keeper, and returns when that has the first lease.
+func (r *runner) take(ctx context.Context, c *client.Client) error {
+	return r.keep(ctx, c, r.keeperConfig())
+}
+
+// keeperConfig returns the configuration of a Keeper that takes over the holder's token.
+func (r *runner) keeperConfig() client.KeeperConfig {
 	config := client.KeeperConfig{
 		NoReplace: !r.flags.restart, Increment: r.flags.increment.Duration(), StopTimeout: releaseTimeout, OnError: r.reportFailure,
-		FetchWaits: !r.noWait,
-		OnWarning:  func(warning string) { r.out.Warn([]string{warning}) },
+		FetchWaits: !r.noWait, CheckInterval: r.flags.check.Duration(),
+		OnWarning: func(warning string) { r.out.Warn([]string{warning}) },
 	}
 	if r.flags.restart {
 		config.Overlap = r.flags.killAfter.Duration() + replaceEarly
@@ -92,7 +103,11 @@ func (r *runner) take(ctx context.Context, c *client.Client) (err error) {
 		replacing = true
 		return secret, err
 	}
+	return config
+}
 
+// keep starts the Keeper, and waits for its first lease.
+func (r *runner) keep(ctx context.Context, c *client.Client, config client.KeeperConfig) error {
 	keep := func(ctx context.Context) (err error) {
 		// A program needs time to shut down before its lease ends, but that would cut a person's session short.
 		if r.session != nil {
@@ -153,7 +168,8 @@ func isKeyReused(err error) bool {
 	return ok && (refused.ErrorCode == client.CodeKeyReused || strings.Contains(refused.Reason(), "used for another request"))
 }
 
-// fetch makes one call for the lease: a read for -path, or a write for -lease. A response with neither a lease nor a token is an error.
+// fetch makes one call for the lease: a read for -path, or a write for -lease. A response with neither a lease nor a token is an error,
+// except the password of a static role for -file.
 func (r *runner) fetch(ctx context.Context, c *client.Client) (secret *client.Secret, err error) {
 	f := r.flags
 	switch {
@@ -168,10 +184,17 @@ func (r *runner) fetch(ctx context.Context, c *client.Client) (secret *client.Se
 		return nil, err
 	}
 
-	r.out.Warn(withoutRenewalWarning(secret.Warnings))
-	if secret.LeaseID == "" && (secret.Auth == nil || secret.Auth.ClientToken == "") {
+	// A static role is read again and again, with the same warnings.
+	if !slices.Equal(secret.Warnings, r.warnings) {
+		r.warnings = secret.Warnings
+		r.out.Warn(withoutRenewalWarning(secret.Warnings))
+	}
+
+	hasLease := secret.LeaseID != "" || (secret.Auth != nil && secret.Auth.ClientToken != "")
+	if !hasLease && !(isStaticPassword(secret) && len(f.files) > 0) {
 		return nil, kit.Local(errors.New("the response has neither a lease nor a token"), f.doing,
-			"a path that leases something: the creds of a role, a path of the lease engine (with -lease), auth/token/create.")
+			"a path that leases something: the creds of a role, a path of the lease engine (with -lease), auth/token/create. "+
+				"A static role needs -file.")
 	}
 
 	// This keeps the Keeper from trying a renewal that would be refused.
@@ -198,26 +221,34 @@ func sameLease(a, b *client.Secret) bool {
 	return a.LeaseID == b.LeaseID
 }
 
-// name identifies the lease in messages, without the token itself.
-func (r *runner) name() string {
-	if r.secret.LeaseID != "" {
-		return "the lease " + r.secret.LeaseID
+// nameOf identifies a secret in messages, without the secret itself.
+func nameOf(secret *client.Secret) string {
+	switch {
+	case secret.LeaseID != "":
+		return "the lease " + secret.LeaseID
+	case secret.Auth != nil:
+		return "the token with the accessor " + secret.Auth.Accessor
 	}
-	return "the token with the accessor " + r.secret.Auth.Accessor
+	return fmt.Sprint("the password of ", secret.Data["username"])
 }
+
+// name identifies the command's lease in messages. With -file that changes while the command runs.
+func (r *runner) name() string { return nameOf(cmp.Or(r.inFiles.Load(), r.secret)) }
 
 // lost prints that the lease has ended or is about to, why, and what follows from that.
 func (r *runner) lost(err error) {
 	what := "the command is being stopped."
 	switch {
-	case r.program == "":
+	case r.program == "" && r.session != nil:
 		what = "connect again for a new one."
+	case r.program == "":
+		what = `"run" ends.`
 	case r.flags.onLost == lostIgnore:
 		what = "the command keeps running without it."
 	}
 
-	// With -restart, the Keeper ends only if it has no way to log in.
-	if r.flags.restart && err != errNotReplaced {
+	// With -restart or -file, the Keeper ends only if it has no way to log in.
+	if (r.flags.restart || len(r.flags.files) > 0) && err != errNotReplaced {
 		what += " Use -method, so that \"run\" can log in again."
 	}
 

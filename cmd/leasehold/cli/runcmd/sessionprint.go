@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 )
 
 // printedSession is the holding of "connect -print". In place of a command, a person uses the lease until a signal arrives.
@@ -18,19 +17,7 @@ func (p printedSession) execute() (code int, gone bool) {
 	if err := p.show(); err != nil {
 		return p.rep.Report(nil, err), true
 	}
-
-	for {
-		select {
-		case s := <-p.signals:
-			// This includes SIGHUP: the database user must not outlive the terminal.
-			if !supervise.Ignorable(s) {
-				return kit.ExitOK, true
-			}
-		case <-p.keeper.Done():
-			p.lost(p.keeper.Err())
-			return kit.ExitServer, true
-		}
-	}
+	return p.awaitEnd(), true
 }
 
 // show prints the user with its password, and how long it lasts.

@@ -2,13 +2,19 @@
 
 package supervise
 
-import "os"
+import (
+	"errors"
+	"os"
+)
 
 // forwardedSignals are the signals that are forwarded to a command.
 var forwardedSignals = []os.Signal{os.Interrupt}
 
 // Terminate ends a process; this system has no signal that only requests it.
 var Terminate = os.Kill
+
+// ParseSignal returns an error, since no signal makes a program reload on this system.
+func ParseSignal(string) (os.Signal, error) { return nil, errors.New("this system has no signals") }
 
 // Ignorable reports whether a process ignores a forwarded signal by default. On this system it ignores none.
 func Ignorable(os.Signal) bool { return false }

@@ -3,7 +3,9 @@
 package supervise
 
 import (
+	"fmt"
 	"os"
+	"strings"
 	"syscall"
 )
 
@@ -14,6 +16,17 @@ var forwardedSignals = []os.Signal{
 
 // Terminate is the signal that asks a process to end.
 const Terminate = syscall.SIGTERM
+
+// reloadSignals are the signals by which programs are told to read their files again, by name.
+var reloadSignals = map[string]os.Signal{"HUP": syscall.SIGHUP, "USR1": syscall.SIGUSR1, "USR2": syscall.SIGUSR2}
+
+// ParseSignal returns the signal with a name such as HUP or SIGHUP, if it is one that makes programs reload.
+func ParseSignal(name string) (os.Signal, error) {
+	if s := reloadSignals[strings.TrimPrefix(strings.ToUpper(name), "SIG")]; s != nil {
+		return s, nil
+	}
+	return nil, fmt.Errorf("%q is none of HUP, USR1 and USR2", name)
+}
 
 // Ignorable reports whether a process ignores a forwarded signal by default.
 func Ignorable(s os.Signal) bool { return s == syscall.SIGWINCH }

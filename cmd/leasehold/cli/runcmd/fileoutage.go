@@ -1,0 +1,54 @@
+package runcmd
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+// renewalShift is how far the end of a credential must move to show that a renewal has succeeded. The Keeper knows it only roughly.
+const renewalShift = 2 * time.Second
+
+// outage is the time for which the cluster or the target has been failing. The errors differ from node to node and from attempt to attempt,
+// so only the first is printed. It is over once the credential was renewed or replaced.
+type outage struct {
+	reported bool
+	end      time.Time // when the credential was going to end at the time of the report
+}
+
+// report implements client.KeeperConfig.OnError. It prints an outage once, and any other failure once for each reason.
+func (f *fileRunner) report(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if f.running == nil || f.closed || !isOutage(err) {
+		f.reportFailure(err)
+		return
+	}
+
+	left := f.running.Remaining()
+	end := time.Now().Add(left)
+	wasRenewed := left > 0 && end.Sub(f.outage.end) > renewalShift
+	if f.outage.reported && !wasRenewed {
+		return
+	}
+
+	f.outage = outage{reported: true, end: end}
+	fmt.Fprintf(f.out.Stderr, "Note: the credential is valid for another %s, and \"run\" keeps trying to renew or replace it: %s\n",
+		left.Round(time.Second), kit.ForPeople(withoutRequest(err)))
+}
+
+// isOutage reports whether an error means that the cluster, a proxy before it or the target does not work, as opposed to a refusal.
+func isOutage(err error) bool {
+	switch client.CodeOf(err) {
+	case client.Unavailable, client.Uncertain, client.Upstream, client.Internal:
+		return true
+	}
+
+	// A response without the server's messages is a proxy's.
+	refused, ok := errors.AsType[*client.Error](err)
+	return ok && (refused.ErrorCode == client.CodeRenewalFailed || refused.Errors == nil)
+}
