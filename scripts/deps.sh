@@ -58,6 +58,12 @@ if [[ "$tag" != integration ]]; then
   need ip iproute2
   need mkfs.ext4 e2fsprogs
   need mariadb-binlog mariadb-client # restores a database
+  need /usr/bin/gunicorn gunicorn # with the next five, for the services that "leasehold run" gives a file
+  need javac default-jdk-headless
+  need /usr/share/java/HikariCP.jar libhikaricp-java
+  need /usr/share/java/slf4j-nop.jar libslf4j-java
+  need /usr/share/java/postgresql.jar libpostgresql-jdbc-java
+  need_module pymysql python3-pymysql
   need jq jq
   need zip zip
   need openssl openssl
