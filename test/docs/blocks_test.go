@@ -186,6 +186,7 @@ var withOwnTest = []string{
 	"docs/use/people.md",
 	"docs/use/pods.md",
 	"docs/use/python.md",
+	"docs/use/services.md",
 }
 
 // TestOtherPages runs all other blocks, each page in its own shell and directory.

@@ -51,8 +51,8 @@ func TestManifests(t *testing.T) {
 	}
 
 	examples, err := filepath.Glob(manifests + "/examples/*.yaml")
-	if err != nil || len(examples) != 3 {
-		t.Fatalf("%v %v, want three examples", examples, err)
+	if err != nil || len(examples) != 4 {
+		t.Fatalf("%v %v, want four examples", examples, err)
 	}
 	for _, file := range examples {
 		text := read(t, file)
