@@ -4,11 +4,15 @@ package database_test
 
 import (
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
 func TestOnlyTheRotationAfterALeakEndsTheSessionsOfASingleAccount(t *testing.T) {
@@ -55,6 +59,47 @@ func TestSessionsThatCannotBeEndedFailTheRequestButHoldUpNoRotation(t *testing.T
 	s.wantWorks(leaked, false)
 	current := s.after(0)
 	s.wantReplaced(s.after(time.Hour), current)
+}
+
+// afterFirstRead is a store that calls then once, between a read and its return.
+type afterFirstRead struct {
+	backend.Store
+	then func()
+	once sync.Once
+}
+
+func (s *afterFirstRead) GetVersioned(key string) ([]byte, backend.Version, error) {
+	defer s.once.Do(s.then)
+	return s.Store.GetVersioned(key)
+}
+
+// Redis gets the new password beside the old one. After a leak it loses the old one before the rotation is stored.
+func TestAReadDuringARotationAfterALeakWaitsForTheNewPasswordOrWarns(t *testing.T) {
+	s := newStatics(t, "redis")
+	s.create(fields{"overlap": "10m"})
+	leaked := s.after(10 * time.Minute)
+
+	// The leader is lost once Redis refuses the leaked password, so the rotation stays open.
+	s.Proposer.Fault(func(fsm.Command) lessortest.Outcome {
+		if s.nodes[1].Accepts(leaked.username, leaked.password) {
+			return lessortest.Commit
+		}
+		return lessortest.Refuse
+	})
+	wantError(t, s.try("rotate-role/app", fields{"skip_overlap": true}), lease.Unavailable)
+	s.Proposer.Elect()
+	s.wantWorks(leaked, false)
+
+	// A reader that cannot wait is warned.
+	wantPart(t, s.creds().warnings, "may no longer work")
+
+	// The next leader finishes the rotation when another reader has seen that it is open.
+	req := s.round().Request
+	req.Operation, req.Path = backend.Read, "static-creds/app"
+	req.Store = &afterFirstRead{Store: req.Store, then: func() { must(t, s.work()) }}
+	resp, err := s.engine.Spec().Handle(t.Context(), req)
+	must(t, err)
+	s.wantWorks(shown{username: s.a, password: resp.Data["password"].(string)}, true)
 }
 
 // copyHost gives a user an account at another host, with the very hash of the one for %.
