@@ -78,6 +78,26 @@ func TestARepeatedSearchContinuesItsJob(t *testing.T) {
 	w.check()
 }
 
+// Raft keeps the results of its last entries, and with them the whole capacity of their lists.
+func TestAStepThatEndsNothingKeepsNoRoomInItsResult(t *testing.T) {
+	const leases = 10
+	w := levelFive(t, leases)
+	w.must(&command.SetFeatureLevel{Level: feature.RepeatedSearches})
+	revoke := func() []fsm.EndedLease {
+		job := w.must(&command.RevokeFound{Criteria: &command.Criteria{MountId: targetMnt}, Cause: "revoked"})[0].Job.ID
+		return w.must(&command.Sweep{Epoch: w.epoch(), Job: job, Limit: fsm.MaxSweep})[0].Ended
+	}
+
+	first, repeated := revoke(), revoke()
+
+	if len(first) != leases {
+		t.Errorf("the first revocation has ended %d leases, want %d", len(first), leases)
+	}
+	if room := cap(repeated); room != 0 {
+		t.Errorf("the result of the repeat has room for %d leases, want none", room)
+	}
+}
+
 func TestWhichSearchesGetAJobOfTheirOwn(t *testing.T) {
 	byMount := &command.Criteria{MountId: targetMnt}
 	for name, c := range map[string]struct {
