@@ -234,6 +234,7 @@ type moment struct {
 	on       string // "leader" or "follower": the node whose disk has just stored the entry; "": after the caller got the response
 	part     int    // number of the part, 0: the entry that commits the restore
 	survivor bool   // one of the others stays down until the leader has returned
+	keeps    bool   // the restore keeps the leases
 }
 
 // striking is a log store that calls strike, once, when it stores the entry of a moment.
@@ -270,6 +271,9 @@ func TestS18_ALeaderKilledInARestore(t *testing.T) {
 		{name: "the commit is on its disk alone and the others cannot go on without it", on: "leader", survivor: true},
 		{name: "the commit is on another's disk too", on: "follower"},
 		{name: "the caller has the answer"},
+		{name: "leases are kept, and the second part is on another's disk", on: "follower", part: 2, keeps: true},
+		{name: "leases are kept, and the commit is on its disk alone", on: "leader", survivor: true, keeps: true},
+		{name: "leases are kept, and the commit is on another's disk too", on: "follower", keeps: true},
 	} {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
@@ -310,7 +314,7 @@ func (m moment) play(t *testing.T) {
 	for i := range 6 { // random text, which cannot be compressed
 		mustPut(t, leader, fmt.Sprintf("big%d", i), text(100<<10))
 	}
-	state := saved(t, leader)
+	state := savedBeforeTokensChange(t, c)
 	mustPut(t, leader, "p", "new")
 	c.WaitApplied()
 
@@ -321,7 +325,8 @@ func (m moment) play(t *testing.T) {
 
 	leading.Store(&id)
 	resp := make(chan error, 1)
-	go func() { resp <- leader.Restore(within(t, 20*time.Second), state(), snapshot.Restore{Reason: why}) }()
+	plan := snapshot.Restore{Reason: why, KeepLeases: m.keeps}
+	go func() { resp <- leader.Restore(within(t, 20*time.Second), state(), plan) }()
 	var err error
 	if m.on == "" {
 		err = <-resp
@@ -361,6 +366,15 @@ func (m moment) check(t *testing.T, c *clustertest.Cluster, id string, err error
 		mustGet(t, n, "r", "with it")
 		if hold := seen(n, (*fsm.View).RestoreHold); (hold != nil) != (want == "old") {
 			t.Errorf("%s has %q and holds %+v", n.ID(), want, hold)
+		}
+
+		switch {
+		case want == "new":
+			wantTokens(t, n, "lasting", "newer")
+		case m.keeps:
+			wantTokens(t, n, "lasting")
+		default:
+			wantTokens(t, n, "lasting", "revoked")
 		}
 	}
 	checkHashes(t, c)
