@@ -108,6 +108,8 @@ func TestS33_RewindIsHonouredOrRefused(t *testing.T) {
 		{restorePath + "?Rewind=true", 400, "refused"},
 		{restorePath + "?rewind=perhaps", 400, "refused"},
 		{restorePath + "?rewind=true&rewind=false", 400, "refused"},
+		{restorePath + "?rewind=", 400, "refused"},
+		{restorePath + "?rewind", 400, "refused"},
 	} {
 		t.Run(tt.path, func(t *testing.T) {
 			withRestores(t, func(t *testing.T, r restorable) {

@@ -46,6 +46,11 @@ func (h *snapshotHandlers) restoreAs(kind restoreKind) func(route.Call) (route.R
 			return restoreResponse(c, nil, err)
 		}
 
+		// A flag without a value reads as false. The release would then destroy the credentials that its sender wants to save.
+		if query := c.Query(); query.Has("rewind") && query.Get("rewind") == "" {
+			return restoreResponse(c, nil, lease.Invalidf("rewind has no value: send rewind=true, or leave it out"))
+		}
+
 		warnings, err := h.restore(c, restoreRequest{kind: kind, rewind: rewind})
 		return restoreResponse(c, warnings, err)
 	}
