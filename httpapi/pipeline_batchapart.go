@@ -49,6 +49,9 @@ func (h *batchHandlers) setAsideEarly(b *batch, texts [][]byte) error {
 	if b.hasRoom = h.pipeline.bodies.queueForRoom(b.call, owner, b.waitingMemory(len(texts), issuing)); !b.hasRoom {
 		return errTooManyBatches
 	}
+
+	// The items are authorized at the batch's time, and its token may have expired during the wait.
+	b.call.basis.now = h.pipeline.presentTime(b.call)
 	return nil
 }
 
