@@ -6,11 +6,13 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/health"
 )
 
@@ -21,6 +23,7 @@ type linkRig struct {
 	*pair
 	problems *health.Problems
 	peers    map[string]string // the addresses at which the follower reaches the others
+	paused   atomic.Int64      // for how long the follower's process has been paused, in nanoseconds
 }
 
 func withLink(t *testing.T, play func(t *testing.T, r *linkRig)) {
@@ -28,8 +31,11 @@ func withLink(t *testing.T, play func(t *testing.T, r *linkRig)) {
 		r := &linkRig{pair: newPair(t), problems: new(health.Problems)}
 		r.peers = maps.Clone(r.follower.peers)
 
+		// The clock's tick is so long that no wait of a test is taken for a pause.
+		clock := awake.NewClock(func() time.Time { return time.Now().Add(time.Duration(r.paused.Load())) }, 10*time.Minute)
+
 		r.second.Close(t.Context())
-		r.second = newServer(r.follower, func(cfg *httpapi.Config) { cfg.Problems = r.problems })
+		r.second = newServer(r.follower, func(cfg *httpapi.Config) { cfg.Problems, cfg.Awake = r.problems, clock })
 		api, err := r.follower.host.Listen(":8200")
 		if err != nil {
 			t.Fatal(err)
@@ -70,6 +76,21 @@ func TestAFollowerThatCannotConnectSaysSoAndRecoversByItself(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		r.wantCut("after the repair", false)
 		want(t, "a write after the repair", r.write(), 200)
+	})
+}
+
+func TestL16_APauseDoesNotCountTowardsACut(t *testing.T) {
+	withLink(t, func(t *testing.T, r *linkRig) {
+		r.refuseConnections()
+		began := time.Now()
+		r.write()
+
+		r.paused.Add(int64(time.Hour))
+		time.Sleep(time.Until(began.Add(9 * time.Second)))
+		r.wantCut("after the pause", false)
+
+		time.Sleep(time.Minute)
+		r.wantCut("a minute later", true)
 	})
 }
 
