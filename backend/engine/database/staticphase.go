@@ -56,7 +56,9 @@ func (r *staticRole) mustFinishRotation() bool {
 	}
 
 	// A pause holds a rotation up only if the current password is safe meanwhile. Otherwise the server may already have replaced it.
-	canWait := r.Schedule.Paused && r.Pending.KeepsCurrent
+	// After a leak, a password that is added to the same account is followed by the removal of the current one.
+	discardsCurrent := r.Pending.SkipOverlap && !r.pendingIsForOtherAccount()
+	canWait := r.Schedule.Paused && r.Pending.KeepsCurrent && !discardsCurrent
 	return !canWait
 }
 

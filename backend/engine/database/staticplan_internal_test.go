@@ -35,6 +35,7 @@ func noPassword(r *staticRole) { r.Current.Password = unknownPassword }
 func noRotation(r *staticRole) { r.Rotated = never }
 func aRetry(r *staticRole)     { r.Pending = secondPassword }
 func itBeside(r *staticRole)   { r.Pending.KeepsCurrent = true }
+func aLeak(r *staticRole)      { r.Pending.SkipOverlap = true }
 
 func aPending(r *staticRole) {
 	r.Pending = &pending{Credential: dialect.Credential{Username: r.idleUsername()}, KeepsCurrent: r.twoAccounts(), Lineage: r.Lineage}
@@ -61,6 +62,9 @@ func TestThePhaseOfAStaticRole(t *testing.T) {
 		"a pause stops rotations and checks": {roleWith{aPause, aDueDate, aDueCheck, aPair, aPending}, idle},
 		"but not the end of an overlap":      {roleWith{aPause, overlapLeft(0)}, overlapOver},
 		"nor a change of the only password":  {roleWith{aPause, aPending}, rotating},
+		"nor the end of a leaked one":        {roleWith{aPause, aPending, itBeside, aLeak}, rotating},
+		"but an addition to it":              {roleWith{aPause, aPending, itBeside}, idle},
+		"and a change of the idle account":   {roleWith{aPause, aPair, aPending, aLeak}, idle},
 	} {
 		if got := tc.role.build().phase(planNow, ""); got != tc.want {
 			t.Errorf("%s: got phase %d, want %d", name, got, tc.want)

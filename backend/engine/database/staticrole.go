@@ -57,7 +57,7 @@ package database
 // An operator can pause a role, and somebody else may then be setting its password. A pause stops:
 //
 //   - scheduled rotations, including the first one;
-//   - a rotation that has begun, if Current stays valid meanwhile (Pending.KeepsCurrent);
+//   - a rotation that has begun, if Current stays valid meanwhile;
 //   - the phase checkDue, and the repairs at Redis nodes (see enforced);
 //   - after a restore, the replacement of a refused password, unless there is a Former or a rotation that must go on;
 //   - after a restore, the overlap for a password that clients may have got since the snapshot, unless there is a Former or the role
