@@ -41,23 +41,31 @@ func newConnBudget(memory uint64) *connBudget {
 	return &connBudget{crowd: kept / 2, kept: kept, most: min(3*quarter, maxConns), unanswered: make(chan struct{}, maxUnanswered)}
 }
 
-// lateKey is in the context of a connection that has come to a crowded node. Its value is the timer for unansweredTime.
+// lateKey is in the context of a connection that has come to a crowded node. Its value is a lateConn.
 type lateKey struct{}
+
+// lateConn describes a connection that has come to a crowded node.
+type lateConn struct {
+	timer     *time.Timer // runs for unansweredTime
+	isSurplus bool        // the node already had as many connections as it keeps
+}
 
 // admit returns the context for a new connection. It may block, so that no further one is accepted.
 func (b *connBudget) admit(ctx context.Context) context.Context {
-	if b.open.Load() < b.crowd {
+	open := b.open.Load()
+	if open < b.crowd {
 		return ctx
 	}
 
 	b.unanswered <- struct{}{}
-	return context.WithValue(ctx, lateKey{}, time.AfterFunc(unansweredTime, func() { <-b.unanswered }))
+	timer := time.AfterFunc(unansweredTime, func() { <-b.unanswered })
+	return context.WithValue(ctx, lateKey{}, lateConn{timer: timer, isSurplus: open >= b.kept})
 }
 
 // answer notes that a request gets a response with this status, and reports whether its connection is to be closed after that.
 func (b *connBudget) answer(r *http.Request, status int) (isLast bool) {
-	timer, isLate := r.Context().Value(lateKey{}).(*time.Timer)
-	if isLate && timer.Stop() {
+	late, isLate := r.Context().Value(lateKey{}).(lateConn)
+	if isLate && late.timer.Stop() {
 		<-b.unanswered
 	}
 
@@ -66,7 +74,7 @@ func (b *connBudget) answer(r *http.Request, status int) (isLast bool) {
 	switch {
 	// A proxy sends the calls of all teams over one HTTP/2 connection, and fails those that are on their way when that ends.
 	case r.ProtoMajor == 2:
-		return tooManyIdle && isLate
+		return tooManyIdle && late.isSurplus
 
 	// Callers that are refused lose their connections first, so that the others need not queue behind them for each call.
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:

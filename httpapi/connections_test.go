@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
 	"net/http/httputil"
 	"net/url"
 	"strings"
@@ -189,6 +190,62 @@ func TestOneTeamsRefusalsFailNoCallOfAnotherBehindAnHTTP2Proxy(t *testing.T) {
 					t.Errorf("the quiet team's renewals got %v, want 200 for all", statuses)
 				}
 			})
+		})
+	}
+}
+
+// A proxy fails the calls that are on their way when its connection ends. So one that has come while the node had room stays open.
+func TestAnHTTP2ConnectionThatTheNodeHadRoomForIsKept(t *testing.T) {
+	borrowed := httptest.NewUnstartedServer(nil)
+	borrowed.StartTLS()
+	certificates := borrowed.TLS.Certificates
+	trust := &tls.Config{RootCAs: borrowed.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs, ServerName: "example.com"}
+	borrowed.Close()
+
+	const idle = crowd + 1
+	for earlier, wantKept := range map[int]bool{idle: true, keptConns: false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newTeams(t, 0)
+			api := w.listen()
+			w.open(newServer(w.node, func(cfg *httpapi.Config) {
+				cfg.MemoryLimit = crowdedMemory
+				cfg.TLS = &tls.Config{Certificates: certificates, NextProtos: []string{"h2", "http/1.1"}}
+			}), api, w.transport())
+			n := &crowdedNode{teams: w, addr: api.Addr().String()}
+			for range idle {
+				n.get(tls.Client(n.connect(), trust), "/v1/sys/health")
+			}
+			others := func(count int) {
+				for range count {
+					n.connect()
+					synctest.Wait()
+				}
+			}
+
+			proxy := w.transport()
+			proxy.ForceAttemptHTTP2, proxy.TLSClientConfig = true, trust.Clone()
+			call := func() (reused bool) {
+				trace := &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { reused = c.Reused }}
+				ctx := httptrace.WithClientTrace(t.Context(), trace)
+				req, _ := http.NewRequestWithContext(ctx, "GET", "https://"+n.addr+"/v1/sys/health", nil)
+				resp, err := proxy.RoundTrip(req)
+				if err != nil {
+					t.Fatal(err)
+				}
+				resp.Body.Close()
+				synctest.Wait()
+				return reused
+			}
+
+			// After the proxy has connected, further clients take the node beyond what it keeps.
+			others(earlier - idle)
+			call()
+			others(keptConns - earlier + 1)
+
+			call()
+			if kept := call(); kept != wantKept {
+				t.Errorf("after %d other connections, that of the proxy was kept: %t, want %t", earlier, kept, wantKept)
+			}
 		})
 	}
 }
