@@ -82,7 +82,9 @@ func TestADrillNeverCallsATarget(t *testing.T) {
 
 	production.says(2, `(?s)own cluster.*Nothing was restored`, snapshotCommand+"restore -drill "+backup)
 	drill.says(0, "as a drill", snapshotCommand+"restore -drill "+backup)
-	drill.says(0, "still a drill", snapshotCommand+"restore "+backup)
+	if said := drill.says(0, "(?s).*still a drill.*", snapshotCommand+"restore "+backup)[0]; strings.Contains(said, "reconcile") {
+		t.Errorf("a drill is advised to reconcile, which it refuses:\n%s", said)
+	}
 	drill.says(0, "Success.*nothing is destroyed", snapshotCommand+"release") // although production runs
 
 	drill.stop()

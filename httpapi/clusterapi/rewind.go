@@ -14,7 +14,7 @@ var restoreFields = field.NewTable(
 // its strings and sealed values.
 const keptLeaseBytes = 200
 
-// becauseOfDrill is why the restore of a drill rewinds.
+// becauseOfDrill is why a restore rewinds if the cluster is a drill, or becomes one.
 const becauseOfDrill = "this is a drill"
 
 // tokenEnded is the warning for a caller whose token has not outlasted the restore.
@@ -25,7 +25,7 @@ const tokenEnded = `your token has ended with the restore: log in again with "le
 // error if it should keep them, and cannot.
 func (h *snapshotHandlers) whyRewinds(archive *snapshot.Archive, req restoreRequest) (string, error) {
 	switch {
-	case req.kind == restoreDrill:
+	case req.kind == restoreDrill, h.state.IsDrill():
 		return becauseOfDrill, nil
 	case req.rewind:
 		return "a rewind was requested", nil
