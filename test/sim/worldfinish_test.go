@@ -267,14 +267,35 @@ func (a *actor) empty(m *mount) {
 
 // leasedAccounts returns the accounts at a mount's target that Leasehold has yet to remove.
 func (w *world) leasedAccounts(m *mount) (names []string) {
-	rewound := w.rewound()
+	isSQL := m.model.MountType() == "database" && !m.Repairs
+	rewound := w.accountsBeforeRewind()
 	for _, node := range m.Nodes {
 		for _, account := range w.env.Ledger.Accounts(node) {
-			// A rewind loses the record that a disabled user is still to be dropped. A comparison then takes it for one that is kept.
-			isKept := rewound && len(account.Secrets) == 0 && account.Sessions == 0
+			// A rewind loses the record that a disabled SQL user is still to be dropped. A comparison then takes it for one that is kept.
+			isKept := isSQL && rewound[account.Name] && len(account.Secrets) == 0 && account.Sessions == 0
 			if m.isLeased(account) && !isKept {
 				names = append(names, account.Name)
 			}
+		}
+	}
+	return names
+}
+
+// accountsBeforeRewind returns the names of the accounts that were created before the last rewind had settled.
+func (w *world) accountsBeforeRewind() map[string]bool {
+	var last time.Time
+	w.record(func(h *judge.History) {
+		for _, r := range h.Rewinds() {
+			if settled := h.Start.Add(r.Settled); settled.After(last) {
+				last = settled
+			}
+		}
+	})
+
+	names := map[string]bool{}
+	for _, c := range w.env.Ledger.Changes() {
+		if !c.At.After(last) {
+			names[c.Name] = true
 		}
 	}
 	return names
