@@ -237,6 +237,11 @@ func (c *core) keepHold(running *RestoreHold) {
 		hold = *running
 		hold.Restore, hold.Since, hold.Previous = c.restoreHold.Restore, c.restoreHold.Since, c.restoreHold.Previous
 	}
+
+	// The leases that an earlier restore of this hold has ended are not destroyed yet, and checkCorrection must still know of them.
+	if running != nil {
+		hold.SnapshotIndex = min(hold.SnapshotIndex, running.SnapshotIndex)
+	}
 	c.restoreHold = &hold
 }
 

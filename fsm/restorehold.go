@@ -14,7 +14,7 @@ type RestoreHold struct {
 	Restore       string     // the ID of the restore or the recovery
 	Reason        string     // the operator's text, or recoveryReason
 	Since         lease.Time // when the hold began
-	SnapshotIndex uint64     // raft index of the restored snapshot; 0 after a recovery
+	SnapshotIndex uint64     // raft index of the oldest snapshot that was restored during the hold; 0 after a recovery
 	SnapshotNow   lease.Time // log time of the restored snapshot
 	Cluster       string     // ID of the cluster into which it was restored, if the snapshot is from another one; else ""
 	Previous      string     // where the state from before was saved, "" if that is not known

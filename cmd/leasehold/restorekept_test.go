@@ -91,6 +91,20 @@ func TestARestoreOfTooOldASnapshotIsCorrectedByARewind(t *testing.T) {
 	s.says(0, "", "lease renew "+id)
 }
 
+// A scheduled backup that is made during the hold is the newest one, and lacks the leases that the first restore has ended.
+func TestASnapshotFromTheHoldDoesNotHideThatARestoreWasTooOld(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.withTarget()
+	wrong := s.backUp()
+	s.says(0, "", "write hooks/creds/ci ttl=1h")
+	right := s.backUp()
+
+	s.says(0, "keep their revocations", snapshotCommand+"restore "+wrong)
+	s.says(0, "keep their revocations", snapshotCommand+"restore "+s.backUp())
+	s.says(2, `(?s)would not bring them back.*Nothing was restored`, snapshotCommand+"restore "+right)
+}
+
 func TestTheReleaseOfKeptLeasesNeedsNoRightToExtend(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
