@@ -44,9 +44,10 @@
 //
 // # Files
 //
-// The prefix of a file names its part. To follow a request, read server.go, pipeline.go and pipeline_call.go first.
+// The prefix of a file names its part. To follow a request, read server.go, pipeline.go, pipeline_serve.go and pipeline_call.go first.
 //
-// pipeline.go runs the steps. They are in pipeline_*.go, here in about the order in which a request meets them:
+// pipeline.go puts the steps in order, and pipeline_serve.go runs them. They are in pipeline_*.go, here in about the order in which a
+// request meets them:
 //
 //	call, request                           the state of a request, grouped by the step that sets it
 //	trace, forwardedfor                     its span; the address of a client behind a proxy
