@@ -21,13 +21,7 @@ import (
 	"github.com/leasehold/leasehold/internal/backup"
 )
 
-func snapshotRestoreCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc, machine Machine) *cobra.Command {
-	var options client.RestoreOptions
-	var yes bool
-	cmd := &cobra.Command{
-		Use:   "restore SNAPSHOT",
-		Short: "Restore the cluster from a snapshot",
-		Long: `Replaces the state of the cluster with a snapshot from a file or, with "-", from standard input.
+const restoreHelp = `Replaces the state of the cluster with a snapshot from a file or, with "-", from standard input.
 Nothing changes unless the snapshot is complete, authentic and from this cluster. -force also
 accepts one from another cluster that had the same seal key. The leader first saves the current
 state in its data directory.
@@ -46,7 +40,15 @@ The restored state is held: ended leases cannot be used, but nothing is destroye
 To try a backup, restore it with -drill on a new cluster. That cluster never calls a target again,
 so it cannot harm the credentials of the cluster that still runs.
 
-` + backupHelp,
+` + backupHelp
+
+func snapshotRestoreCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc, machine Machine) *cobra.Command {
+	var options client.RestoreOptions
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "restore SNAPSHOT",
+		Short: "Restore the cluster from a snapshot",
+		Long:  restoreHelp,
 		Example: `  leasehold operator raft snapshot restore backup.snap
   leasehold operator raft snapshot restore -rewind backup.snap
   leasehold operator raft snapshot restore -force backup.snap
@@ -87,18 +89,9 @@ so it cannot harm the credentials of the cluster that still runs.
 			asked = true
 			return describeSnapshot(at, file) + revocation.LeasesBelow(ctx, c, "", "in the cluster now")
 		}
-		question := "Revoked tokens work again if a member runs an earlier release, if other members took the snapshot,\n" +
-			"or if there was a rewind or a recovery since.\n" +
-			"Go back to the snapshot, without the leases that were issued since?"
-		switch {
-		case options.Drill:
-			question = "Replace them, and everything else, and permanently make this cluster a drill?"
-		case options.Rewind:
-			question = "Replace them, and everything else, with the snapshot's contents?"
-		}
 
 		// Nothing is asked if the snapshot comes from standard input.
-		if err := confirm(ctx, yes || name == "-", about, question, "Nothing was restored."); err != nil {
+		if err := confirm(ctx, yes || name == "-", about, restoreQuestion(options), "Nothing was restored."); err != nil {
 			return err
 		}
 
@@ -115,6 +108,19 @@ so it cannot harm the credentials of the cluster that still runs.
 		return restoreSnapshot(out, file, size, options.Drill, func(body io.Reader) ([]string, error) { return c.Restore(ctx, body, options) })
 	})
 	return cmd
+}
+
+// restoreQuestion returns what a person is asked before a restore.
+func restoreQuestion(options client.RestoreOptions) string {
+	switch {
+	case options.Drill:
+		return "Replace them, and everything else, and permanently make this cluster a drill?"
+	case options.Rewind:
+		return "Replace them, and everything else, with the snapshot's contents?"
+	}
+	return "Revoked tokens work again if a member runs an earlier release, if other members took the snapshot,\n" +
+		"or if there was a rewind or a recovery since.\n" +
+		"Go back to the snapshot, without the leases that were issued since?"
 }
 
 // describeSnapshot returns a line about a snapshot, without consuming it; "" if that is not possible, as with a pipe.
