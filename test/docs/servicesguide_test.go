@@ -29,7 +29,7 @@ func TestServicesGuide(t *testing.T) {
 	sh.follow(guide{
 		page: servicesPage,
 		with: append([]string{"verify-full", "disable"}, atLoopback...),
-		sql:  admin,
+		sql:  func(statements string) { admin(statements) },
 		before: map[string]func(){
 			"cat > pg_service.template": func() { sh.run(role + ids) },
 			"pg_stat_activity WHERE usename = 'shop' GROUP BY": func() {

@@ -88,7 +88,8 @@ func (s *site) startService(name, keeper, language string, l limits) *service {
 			"-overlap=" + overlap.String(), "-check=1s", "--"}
 		stops = append(stops, s.start(v, env, append(run, program...)))
 	} else {
-		text := `{{ with secret "postgresql/creds/` + v.role + `" }}` + s.serviceFile("{{ .Data.username }}", "{{ .Data.password }}") + "{{ end }}"
+		lines := s.serviceFile("{{ .Data.username }}", "{{ .Data.password }}")
+		text := `{{ with secret "postgresql/creds/` + v.role + `" }}` + lines + "{{ end }}"
 		s.write(v.dir, "agent.hcl", fmt.Sprintf(agentConfig, s.Nodes[s.survivor], text))
 		stops = append(stops, s.start(v, env, []string{*agent, "agent", "-config=agent.hcl"}))
 		harness.Eventually(s.t, "the agent's file", func() bool { return v.credential() != "" })

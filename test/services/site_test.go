@@ -16,7 +16,8 @@ import (
 )
 
 // javaLibraries are Debian's HikariCP and JDBC driver, with what they need.
-const javaLibraries = "/usr/share/java/HikariCP.jar:/usr/share/java/postgresql.jar:/usr/share/java/slf4j-api.jar:/usr/share/java/slf4j-nop.jar"
+const javaLibraries = "/usr/share/java/HikariCP.jar:/usr/share/java/postgresql.jar:" +
+	"/usr/share/java/slf4j-api.jar:/usr/share/java/slf4j-nop.jar"
 
 // site is three nodes and a PostgreSQL server with the table of the services.
 type site struct {
