@@ -104,7 +104,7 @@ func (k *Keeper) attend() time.Duration {
 // threats returns the ends of the credential, of its token, and of a token above that if one is known.
 func (k *Keeper) threats() (all []threat) {
 	credential := k.credential.state()
-	for _, s := range []leaseState{credential, k.tokenState()} {
+	for _, s := range []leaseState{credential, k.tokenState(k.token)} {
 		notice := attended.Notice{Cause: attended.NotRenewed, Left: clockUntil(s.end()), Failure: s.failure}
 		if s.final() {
 			notice = attended.Notice{Cause: attended.AtLimit, Left: notice.Left}

@@ -24,8 +24,11 @@ type held struct {
 	explained   []error     // the refusals that checkToken has looked into
 	limitedUses bool        // it is a token with a limited number of uses
 
-	// readAgain is when a secret without a lease is fetched again. It has no Renewer.
-	readAgain time.Time
+	// Only the goroutine that runs the Keeper uses these.
+	overlap      time.Duration // how long a credential stays valid after it was replaced
+	neededUntil  time.Time     // when the last overlap of a token's credentials ends
+	readAgain    time.Time     // when a secret without a lease, which has no Renewer, is fetched again
+	overdueSince time.Time     // since when such a secret has been due to change; zero if it is not
 
 	// belowExpiringToken is set for a token whose look-up has shown that a token above it limits its life.
 	belowExpiringToken bool

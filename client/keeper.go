@@ -47,8 +47,9 @@ type KeeperConfig struct {
 	Overlap time.Duration
 
 	// Handover is for a program that takes long to change over, such as one that reads its credential from a file. It gets each credential
-	// before that becomes the current one, with the time that it can live at most, and returns the overlap, in place of Overlap. Up to
-	// half of that life is certain. If it fails, the new credential is revoked, and the old one stays. It cannot be used with NoReplace.
+	// before that becomes the current one, with the time that it can live at most, and returns the overlap for its end, in place of
+	// Overlap. Up to half of that life is certain. If it fails, the new credential is revoked, and the old one stays. It cannot be used
+	// with NoReplace.
 	//
 	// With Handover, Fetch may also return a secret without a lease, such as the password of a static role. Its life is 0, and it is
 	// fetched and handed over again after CheckInterval, or the ttl in its data if that is less. Without a Login, the Keeper ends only
@@ -96,7 +97,6 @@ type Keeper struct {
 
 	// These fields are used by Keep, then by the goroutine that runs the Keeper, and by Stop after it.
 	token                *held          // the token with which the next credential is fetched
-	overlap              time.Duration  // KeeperConfig.Overlap, or what the Handover has last returned
 	key                  *leaseKey      // the idempotency key of the attempts at the next credential; nil before the first
 	attempts             int            // the number of recent attempts to replace the credential
 	lastAttempt          time.Time      // when the latest of them ended
@@ -137,7 +137,7 @@ func (c *Client) Keep(ctx context.Context, config KeeperConfig) (*Keeper, error)
 	k := &Keeper{
 		c: c.WithWrapTTL(0), config: config, changes: make(chan *Secret, 1),
 		done: make(chan struct{}), stopped: make(chan struct{}), changed: make(chan struct{}),
-		observer: attended.FromContext(ctx), overlap: config.Overlap,
+		observer: attended.FromContext(ctx),
 	}
 
 	// The Keeper outlives ctx, and takes only its values.

@@ -18,7 +18,14 @@ import (
 //	                     '--- overlap ----'-- half of the TTL ---'
 //
 // The half of the TTL is for an outage at the moment of the replacement. For the same reason, the credential and its token are renewed
-// before half of their TTLs has passed. So an outage of that length is never felt, whenever it begins.
+// before half of their TTLs has passed. So an outage of that length is never felt, whenever it begins. A credential that cannot live for
+// two overlaps and a TTL has less of a reserve: an outage at the moment of its replacement may then shorten the overlap.
+
+// A secret whose change is overdue is read again after a part of the time for which it has been, up to a limit.
+const (
+	overdueDivisor     = 10
+	longestOverdueWait = 10 * time.Second
+)
 
 // handOver passes a new credential to the Handover, if there is one, and adopts the overlap that it returns.
 func (k *Keeper) handOver(ctx context.Context, h *held) (err error) {
@@ -33,14 +40,8 @@ func (k *Keeper) handOver(ctx context.Context, h *held) (err error) {
 		}
 	}
 
-	var overlap time.Duration
-	k.callbacks.call(func() { overlap, err = k.config.Handover(h.secret, life) })
-	if err != nil {
-		return err
-	}
-
-	k.overlap = overlap
-	return nil
+	k.callbacks.call(func() { h.overlap, err = k.config.Handover(h.secret, life) })
+	return err
 }
 
 // lookUpLife returns how long a new credential can live. If the server does not say, that is its TTL. Its Renewer is not started yet.
@@ -80,9 +81,6 @@ func (k *Keeper) planWithHandover(credential, token leaseState) (wait time.Durat
 	switch {
 	case k.config.Login != nil:
 		wait = min(wait, k.untilDue(token, false))
-		if k.credential.token != k.token {
-			wait = 0
-		}
 
 	// Open sessions outlast an outage, so without a Login only the server's word ends the Keeper, and not the token's expiry.
 	case k.token.gone.Load():
@@ -92,9 +90,7 @@ func (k *Keeper) planWithHandover(credential, token leaseState) (wait time.Durat
 	case k.tokenUsedUp() && k.credential.alive():
 		wait = clockUntil(k.credential.end())
 	}
-
-	restOfPause := k.pause - clockSince(k.lastAttempt)
-	return max(wait, restOfPause), nil
+	return k.afterPause(wait), nil
 }
 
 // untilReplacedEarly returns the time until the credential must be replaced to leave the overlap before its limit, or be read again.
@@ -106,12 +102,12 @@ func (k *Keeper) untilReplacedEarly(s leaseState) time.Duration {
 		return forever
 	}
 
-	// The overlap comes first. The reserve for an outage and the spread get what it leaves of the second half of the life, so that there
-	// are two credentials at a time, and not more.
-	halfLife := s.limit.life / 2
-	needed := min(k.overlap, halfLife) + s.fetchTime(k.loginTook+k.fetchTook)
+	// The overlap comes first. The reserve for an outage and the spread must not reach back into the overlap with the previous credential,
+	// or there would be three at a time.
+	overlap := min(k.credential.overlap, s.limit.life/2)
+	needed := overlap + s.fetchTime(k.loginTook+k.fetchTook)
 	wanted := needed + s.ttl/2 + k.spreadOver(s.ttl/finalSpreadDivisor)
-	early := max(needed, min(wanted, halfLife))
+	early := max(needed, min(wanted, s.limit.life-overlap-rounding))
 
 	// However slow a fetch is, a new credential must not be due at once.
 	return clockUntil(s.limit.end) - min(early, s.limit.life/3*2)
@@ -122,17 +118,28 @@ func hasNoLease(secret *Secret) bool {
 	return secret != nil && secret.LeaseID == "" && secret.Auth == nil && secret.WrapInfo == nil
 }
 
-// untilReadAgain returns how long a secret without a lease is used before it is fetched again.
-func (k *Keeper) untilReadAgain(secret *Secret) time.Duration {
+// holdWithoutLease plans when a secret without a lease, which was read at the given time, is read again.
+func (k *Keeper) holdWithoutLease(secret *Secret, read time.Time) *held {
+	h := &held{secret: secret, token: k.token}
 	wait := cmp.Or(k.config.CheckInterval, DefaultCheckInterval)
 	if wait < 0 {
 		wait = forever
 	}
 
-	// A static role says when its password changes.
+	// A static role says when its password changes. It says 0 for as long as that is overdue, as while its database is down.
 	number, _ := secret.Data["ttl"].(json.Number)
-	if seconds, err := number.Int64(); err == nil {
+	switch seconds, err := number.Int64(); {
+	case err != nil:
+	case seconds > 0:
 		wait = min(wait, time.Duration(seconds)*time.Second)
+	default:
+		h.overdueSince = read
+		if k.credential != nil {
+			h.overdueSince = cmp.Or(k.credential.overdueSince, read)
+		}
+		wait = min(wait, read.Sub(h.overdueSince)/overdueDivisor, longestOverdueWait)
 	}
-	return wait
+
+	h.readAgain = read.Add(wait)
+	return h
 }

@@ -31,15 +31,11 @@ const (
 func (k *Keeper) replace(ctx context.Context) error {
 	k.giveBackIfLost()
 
-	// If the login fails, the fetch is still tried with the old token, provided that this can give a credential that lasts longer.
 	canLogIn := k.config.Login != nil
-	if canLogIn && k.needsLogin() {
+	if canLogIn && (k.needsLogin() || k.tokenCutsNextShort()) {
 		canLogIn = false
-		switch err := k.login(ctx); {
-		case err != nil && !k.tokenStillServes():
+		if err := k.loginBeforeFetch(ctx); err != nil {
 			return err
-		case err != nil && err != errSameToken && ctx.Err() == nil:
-			k.report(err)
 		}
 	}
 
@@ -110,10 +106,10 @@ func (k *Keeper) fetch(ctx context.Context) (*held, error) {
 	}
 
 	if k.config.Handover != nil && hasNoLease(secret) {
-		return &held{secret: secret, token: k.token, readAgain: begin.Add(k.untilReadAgain(secret))}, nil
+		return k.holdWithoutLease(secret, begin), nil
 	}
 
-	h := &held{secret: secret, token: k.token, own: true, onWarning: k.config.OnWarning}
+	h := &held{secret: secret, token: k.token, own: true, overlap: k.config.Overlap, onWarning: k.config.OnWarning}
 	h.renewer, err = k.newRenewer(k.token.c, secret, k.config.Increment)
 	if err != nil {
 		return nil, fmt.Errorf("take a credential: %w", err)
@@ -145,7 +141,7 @@ func (k *Keeper) watch(h *held) {
 		return
 	}
 
-	r.overlap = max(r.overlap, k.overlap)
+	r.overlap = max(r.overlap, h.overlap)
 	r.keeper.token = h.token.renewer
 	r.keeper.checkEvery = k.config.CheckInterval
 	r.keeper.replaces = !k.config.NoReplace
@@ -184,18 +180,19 @@ func (k *Keeper) changeOver(h *held) {
 	var overlap time.Duration
 	if old.alive() {
 		k.attempts = 0
-		overlap = k.overlap
+		overlap = old.overlap
 		if k.config.Handover == nil {
 			usualOverlap := min(old.state().ttl/overlapDivisor, clockUntil(old.end()))
 			overlap = max(overlap, usualOverlap)
 		}
 	}
 
-	// If the token was replaced too, the old one stays valid for as long as its credential, which would otherwise end with it.
+	// If the token was replaced too, the old one stays valid for as long as its credentials, which would otherwise end with it.
 	if old.token == h.token {
+		old.token.neededUntil = clockNow().Add(max(overlap, clockUntil(old.token.neededUntil)))
 		k.retire(overlap, old)
 	} else {
-		k.retire(overlap, old, old.token)
+		k.retire(max(overlap, clockUntil(old.token.neededUntil)), old, old.token)
 	}
 
 	// Drop a credential that the program has not received, so that it gets only the newest, and the send cannot block.

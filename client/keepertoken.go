@@ -11,9 +11,9 @@ import (
 // errSameToken means that Login has returned the token that is ending. Whoever manages that may still replace it in time.
 var errSameToken = errors.New("the token is about to end, and Login has no new one yet")
 
-// tokenState returns the state of the token, adjusted for planning its replacement.
-func (k *Keeper) tokenState() leaseState {
-	s := k.token.state()
+// tokenState returns the state of a token, adjusted for planning its replacement.
+func (k *Keeper) tokenState(token *held) leaseState {
+	s := token.state()
 
 	// The grace and the notice follow from the TTL. The program needs no more of them for a long-lived token than for its credential.
 	s.ttl = min(s.ttl, k.credential.state().ttl)
@@ -24,7 +24,7 @@ func (k *Keeper) tokenState() leaseState {
 
 	// The credential ends with its token, so a token at its max TTL must be replaced early enough to leave the overlap.
 	if s.final() {
-		s.overlap = k.overlap
+		s.overlap = k.credential.overlap
 	}
 	return s
 }
@@ -40,9 +40,30 @@ func (k *Keeper) tokenUsedUp() bool {
 	return k.credential.token == k.token && (atTokensEnd || dueByTokensLimit)
 }
 
-// needsLogin reports whether the next fetch needs a new token: the current one is due, or cannot give a credential its whole life.
+// needsLogin reports whether the next fetch needs a new token: the current one is due, or cannot give a credential that lasts longer.
 func (k *Keeper) needsLogin() bool {
-	return k.tokenUsedUp() || k.tokenCutsNextShort() || k.untilDue(k.tokenState(), false) <= 0
+	return k.tokenUsedUp() || k.untilDue(k.tokenState(k.token), false) <= 0
+}
+
+// loginBeforeFetch logs in. If that fails, it returns nil all the same, provided that the old token can give a credential that lasts longer.
+func (k *Keeper) loginBeforeFetch(ctx context.Context) error {
+	// A login that only gives the next credential a longer life must not keep the program waiting for that credential.
+	limited := ctx
+	if !k.needsLogin() {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, max(hedgeDelay, withMargin(k.loginTook)))
+		defer cancel()
+	}
+
+	err := k.login(limited)
+	if err == nil || !k.tokenStillServes() {
+		return err
+	}
+
+	if err != errSameToken && ctx.Err() == nil {
+		k.report(err)
+	}
+	return nil
 }
 
 // tokenStillServes reports whether a token that is due can give a credential that outlives the current one.
@@ -60,7 +81,7 @@ func (k *Keeper) cutShortByToken(h *held) bool {
 		return false
 	}
 
-	shortestUseful := max(k.credential.state().ttl/2, 2*k.overlap)
+	shortestUseful := max(k.credential.state().ttl/2, 2*k.credential.overlap)
 	return s.ttl < shortestUseful
 }
 

@@ -152,8 +152,9 @@ func (k *Keeper) attemptReplacement() {
 
 // plan returns the time until the Keeper must act. If endErr is nil, it then replaces the credential. Otherwise it ends with that error.
 func (k *Keeper) plan() (wait time.Duration, endErr error) {
+	// If the last attempt got a new token but no credential, the credential still depends on the old token.
 	credential := k.credential.state()
-	token := k.tokenState()
+	token := k.tokenState(k.credential.token)
 	switch {
 	case k.config.NoReplace:
 		return k.planWithoutReplacement(credential, token)
@@ -172,14 +173,12 @@ func (k *Keeper) plan() (wait time.Duration, endErr error) {
 		return min(forCredential, forToken), fmt.Errorf(text, cmp.Or(token.err, token.ending()))
 	}
 
-	// If the last attempt got a new token but no credential, the credential still depends on the old token, and stays due.
-	if k.credential.token != k.token {
-		forCredential = 0
-	}
+	return k.afterPause(min(forCredential, forToken)), nil
+}
 
-	// Whatever is due waits for the pause after the last attempt.
-	restOfPause := k.pause - clockSince(k.lastAttempt)
-	return max(min(forCredential, forToken), restOfPause), nil
+// afterPause returns the time until a replacement that is due after wait. It also waits for the pause after the last attempt.
+func (k *Keeper) afterPause(wait time.Duration) time.Duration {
+	return max(wait, k.pause-clockSince(k.lastAttempt))
 }
 
 // planWithoutReplacement is plan for NoReplace: the Keeper ends with the credential or with the token, whichever is due first.

@@ -96,10 +96,8 @@ func TestAHandoverLeavesTheWholeOverlapThroughOutagesOfHalfTheTTL(t *testing.T) 
 			}
 			c.wantMade(len(p.users), 0)
 
-			for i, life := range p.lives {
-				if want := min(s.Max, s.TokenMax); life < want-s.TTL {
-					t.Errorf("credential %d could live for %v, want about %v", i+1, life, want)
-				}
+			if got, want := p.lives[0], min(s.Max, s.TokenMax); got != want {
+				t.Errorf("the first credential could live for %v, want %v", got, want)
 			}
 		})
 	}
@@ -117,54 +115,6 @@ func TestAHandoverSetsTheOverlapEvenBelowATenthOfTheTTL(t *testing.T) {
 		time.Sleep(p.overlap)
 		c.wantLiving(1)
 	})
-}
-
-func TestAKeeperLogsInFirstIfItsTokenWouldCutTheNextCredentialShort(t *testing.T) {
-	for name, test := range map[string]struct {
-		tokenMax     string
-		refused      bool
-		logins, errs int
-		whole        bool // the second credential can live for as long as the first
-	}{
-		"a token that lasts":      {tokenMax: "1h", logins: 1, whole: true},
-		"a token that ends first": {tokenMax: "17m", logins: 2, whole: true},
-		"and a login that fails":  {tokenMax: "17m", refused: true, logins: 1, errs: 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t, time.Minute, 10*time.Minute)
-				login := c.machine("5m", test.tokenMax)
-				var refuses atomic.Bool
-				var errs atomic.Int32
-				k := c.keep("", client.KeeperConfig{
-					Login: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
-						if refuses.Load() {
-							return nil, errors.New("the secret ID has expired")
-						}
-						return login(ctx, c)
-					},
-					OnError: func(error) { errs.Add(1) },
-				})
-				defer k.Stop()
-
-				refuses.Store(test.refused)
-				id := (<-k.Changes()).LeaseID
-				second, err := k.Client().LookupLease(t.Context(), id)
-				if err != nil {
-					t.Fatal(err)
-				}
-
-				if whole := second.Data.LimitedBy != client.LimitToken; whole != test.whole {
-					t.Errorf("the second credential is limited by %q, want its whole life: %t", second.Data.LimitedBy, test.whole)
-				}
-				if got := int(errs.Load()); got != test.errs {
-					t.Errorf("got %d errors, want %d", got, test.errs)
-				}
-				c.wantLogins(test.logins)
-				c.wantMade(2, 2)
-			})
-		})
-	}
 }
 
 func TestAFailedHandoverKeepsTheOldCredentialAndLeavesNoOther(t *testing.T) {
@@ -303,4 +253,78 @@ func TestAHandoverFollowsASecretWithoutALease(t *testing.T) {
 // wholeSeconds returns a duration as a response has it.
 func wholeSeconds(d time.Duration) json.Number {
 	return json.Number(strconv.Itoa(int(d / time.Second)))
+}
+
+// A static role has a ttl of 0 for as long as its rotation is due, as while its database is down.
+func TestAnOverdueSecretWithoutALeaseIsReadLessAndLessOften(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, time.Hour, time.Hour)
+		p := &pool{}
+		k := c.keep("", client.KeeperConfig{
+			Login: c.machine("1h", "24h"), Handover: p.handOver,
+			Fetch: func(context.Context, *client.Client) (*client.Secret, error) {
+				return &client.Secret{Data: map[string]any{"username": "a", "ttl": wholeSeconds(0)}}, nil
+			},
+		})
+
+		time.Sleep(time.Hour)
+		k.Stop()
+
+		if reads := len(p.users); reads > 720 {
+			t.Errorf("got %d reads in an hour, want one in five seconds at most", reads)
+		}
+	})
+}
+
+// The first two credentials have the same token. The third needs a new one, while the first is still in its overlap.
+func TestATokenStaysUntilTheOverlapsOfAllItsCredentialsAreOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, time.Minute, 10*time.Minute)
+		p := &pool{overlap: 4 * time.Minute}
+		k := c.keep("", client.KeeperConfig{Login: c.machine("5m", "16m"), Handover: p.handOver})
+		defer k.Stop()
+		second := <-k.Changes()
+		c.wantLogins(1)
+
+		time.Sleep(time.Minute)
+		c.must("sys/leases/revoke/"+second.LeaseID, nil)
+		<-k.Changes()
+		c.wantLogins(2)
+
+		// The first has more than two minutes of its overlap left.
+		c.wantLiving(2)
+	})
+}
+
+// These are the values that "run -file" has by default for a role with a TTL of 1 h and a max TTL of 2 h.
+func TestAShortLifeKeepsWhatItCanOfTheReserveForAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, time.Hour, 2*time.Hour)
+		p := &pool{overlap: 48 * time.Minute}
+		k := c.keep("", client.KeeperConfig{Login: c.machine("1h", "24h"), Handover: p.handOver})
+		defer k.Stop()
+
+		time.Sleep(47 * time.Minute)
+		c.set(true)
+		time.Sleep(20 * time.Minute)
+		c.set(false)
+
+		c.serve(p, 70*time.Minute)
+	})
+}
+
+func TestAHandoverHoldsTwoCredentialsAtMost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, time.Hour, time.Hour)
+		p := &pool{overlap: 24 * time.Minute}
+		k := c.keep("", client.KeeperConfig{Login: c.machine("1h", "24h"), Handover: p.handOver})
+		defer k.Stop()
+
+		for minute := range 90 {
+			if living := c.Fake.Living(); len(living) > 2 {
+				t.Fatalf("%d credentials live after %d minutes, want two at most", len(living), minute)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
 }

@@ -35,6 +35,9 @@ type File struct {
 	lock  *flock.Flock
 	claim *os.File
 
+	// hasWritten is false for a file that was taken over, which may have another mode.
+	hasWritten bool
+
 	// digests are those of the last two contents. One of them is in the file, wherever a replacement was interrupted.
 	digests [2][sha256.Size]byte
 }
@@ -53,7 +56,7 @@ func Claim(path string, mode fs.FileMode) (*File, error) {
 		_, _ = f.claim.ReadAt(f.digests[i][:], int64(digestsOffset+i*sha256.Size))
 	}
 
-	if err := f.Check(); err != nil {
+	if _, _, err := f.read(); err != nil {
 		f.Close()
 		return nil, err
 	}
@@ -62,6 +65,11 @@ func Claim(path string, mode fs.FileMode) (*File, error) {
 
 // openClaim locks the claim, and opens it for its digests.
 func (f *File) openClaim() error {
+	// Opening a link would create a file wherever that points.
+	if info, err := os.Lstat(f.lock.Path()); err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("%s is not a regular file", f.lock.Path())
+	}
+
 	switch locked, err := f.lock.TryLock(); {
 	case err != nil:
 		return err
@@ -69,7 +77,7 @@ func (f *File) openClaim() error {
 		return ErrHeld
 	}
 
-	// The lock is worthless if its last holder has just removed the claim. A link in the claim's place is not followed either.
+	// The lock is worthless if its last holder has just removed the claim.
 	locked, err := f.lock.Stat()
 	if err != nil {
 		return err
@@ -85,10 +93,14 @@ func (f *File) openClaim() error {
 // Path returns the path that was claimed.
 func (f *File) Path() string { return f.path }
 
-// Check returns an error if there is something at the path that must not be replaced.
+// Check returns an error if there is something at the path that must not be replaced, or if nothing can be written beside it.
 func (f *File) Check() error {
-	_, _, err := f.read()
-	return err
+	if _, _, err := f.read(); err != nil {
+		return err
+	}
+
+	defer os.Remove(f.beside("next"))
+	return f.writeNext([]byte("\n"))
 }
 
 // Replace gives each file its text, so that a reader finds either the old content or the new. It reports whether any has changed. Files
@@ -111,18 +123,19 @@ func Replace(files []*File, texts [][]byte) (changed bool, err error) {
 		if err := os.Rename(f.beside("next"), f.path); err != nil {
 			return false, err
 		}
+		f.hasWritten = true
 	}
 	return len(staged) > 0, nil
 }
 
-// stage writes a text beside the file, and records its digest. If the file has that text already, it only sets its mode.
+// stage writes a text beside the file, and records its digest. It does nothing if this File has given it that text already.
 func (f *File) stage(text []byte) (differs bool, err error) {
 	old, exists, err := f.read()
 	if err != nil {
 		return false, err
 	}
-	if exists && bytes.Equal(old, text) {
-		return false, os.Chmod(f.path, f.mode)
+	if exists && f.hasWritten && bytes.Equal(old, text) {
+		return false, nil
 	}
 
 	// The digests reach the disk first, or the next start after a power failure would take the file for somebody else's.
@@ -136,16 +149,20 @@ func (f *File) stage(text []byte) (differs bool, err error) {
 	if err := f.claim.Sync(); err != nil {
 		return false, err
 	}
+	return true, f.writeNext(text)
+}
 
+// writeNext writes the file that is going to replace the one at the path.
+func (f *File) writeNext(text []byte) error {
 	// A process that was killed may have left this file behind.
 	os.Remove(f.beside("next"))
 	next, err := os.OpenFile(f.beside("next"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return false, err
+		return err
 	}
 
 	_, err = next.Write(text)
-	return true, errors.Join(err, next.Chmod(f.mode), next.Sync(), next.Close())
+	return errors.Join(err, next.Chmod(f.mode), next.Sync(), next.Close())
 }
 
 // Remove deletes the file, and reports whether there was one. The path stays claimed.

@@ -174,3 +174,33 @@ func TestAMissingDirectoryIsRefusedAtOnce(t *testing.T) {
 		t.Errorf("got %v, want ErrNotExist", err)
 	}
 }
+
+func TestALinkInThePlaceOfTheClaimIsNotFollowed(t *testing.T) {
+	dir, elsewhere := t.TempDir(), t.TempDir()
+	if err := os.Symlink(filepath.Join(elsewhere, "other"), filepath.Join(dir, ".service.conf.leasehold-claim")); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := credfile.Claim(filepath.Join(dir, "service.conf"), 0o600); err == nil {
+		t.Error("Claim has succeeded, want an error")
+	}
+
+	wantEntries(t, elsewhere, 0)
+}
+
+func TestCheckFindsThatNothingCanBeWritten(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "run")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	f := claim(t, filepath.Join(dir, "service.conf"))
+	defer f.Close()
+	if err := f.Check(); err != nil {
+		t.Errorf("with the directory: got %v, want nil", err)
+	}
+
+	os.RemoveAll(dir)
+	if err := f.Check(); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("without it: got %v, want ErrNotExist", err)
+	}
+}

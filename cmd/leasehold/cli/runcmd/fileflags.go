@@ -31,7 +31,7 @@ func (f *fileFlags) register(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringArrayVar(&f.files, "file", nil, "PATH=@TEMPLATE: keep this file current, with each {{FIELD}} filled in; may be repeated")
 	set.StringVar(&f.modeText, "file-mode", "0600", "permissions of the files, in octal")
-	set.Var(&f.overlap, "overlap", "how long the old credential stays valid after a file has changed; 70m, or half of the maximum TTL")
+	set.Var(&f.overlap, "overlap", "how long the old credential stays valid after a file has changed; 70m, or 2/5 of the maximum TTL")
 	set.StringVar(&f.signalName, "signal", "", "`name` of a signal, such as HUP, that the command gets when a file has changed")
 }
 

@@ -37,8 +37,11 @@ func (f *fileRunner) report(err error) {
 	}
 
 	f.outage = outage{reported: true, end: end}
-	fmt.Fprintf(f.out.Stderr, "Note: the credential is valid for another %s, and \"run\" keeps trying to renew or replace it: %s\n",
-		left.Round(time.Second), kit.ForPeople(withoutRequest(err)))
+	what := fmt.Sprintf("the credential is valid for another %s, and \"run\" keeps trying to renew or replace it", left.Round(time.Second))
+	if isStaticPassword(f.inFiles.Load()) {
+		what = `the password stays in the file, and "run" keeps trying to read it`
+	}
+	fmt.Fprintf(f.out.Stderr, "Note: %s: %s\n", what, kit.ForPeople(withoutRequest(err)))
 }
 
 // isOutage reports whether an error means that the cluster, a proxy before it or the target does not work, as opposed to a refusal.

@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
-// defaultOverlap outlasts the connections of common pools: half an hour in HikariCP and sqlx, and an hour in pgx and psycopg.
-const defaultOverlap = 70 * time.Minute
+// tendInterval is how often "run" looks at its files. That sends no request.
+const tendInterval = time.Second
 
 // fileRunner is the holding of "run -file". Its Keeper hands each credential over to the files, and the command goes on running.
 type fileRunner struct {
@@ -26,6 +26,7 @@ type fileRunner struct {
 	mu      sync.Mutex
 	running *client.Keeper // nil until take has returned
 	closed  bool           // the files are gone for good
+	refused bool           // the last login was refused, and no credential has come since
 	overlap time.Duration  // the overlap that was returned for the last credential
 	outage  outage
 }
@@ -70,7 +71,7 @@ func (f *fileRunner) take(ctx context.Context, c *client.Client) error {
 	config.Handover = f.handOver
 	config.OnError = f.report
 
-	// A file that somebody has overwritten would have each attempt create a credential and drop it again.
+	// A file that cannot be replaced would have each attempt create a credential and drop it again.
 	fetch := config.Fetch
 	config.Fetch = func(ctx context.Context, c *client.Client) (*client.Secret, error) {
 		if err := f.checkFiles(); err != nil {
@@ -82,9 +83,11 @@ func (f *fileRunner) take(ctx context.Context, c *client.Client) error {
 	if login := config.Login; login != nil {
 		config.Login = func(ctx context.Context, c *client.Client) (*client.Secret, error) {
 			token, err := login(ctx, c)
-			if _, refused := errors.AsType[*client.Error](err); refused && !temporary(err) && !isOutage(err) {
-				f.removeIfEnded()
-			}
+			_, responded := errors.AsType[*client.Error](err)
+
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.refused = responded && !temporary(err) && !isOutage(err)
 			return token, err
 		}
 	}
@@ -101,6 +104,11 @@ func (f *fileRunner) take(ctx context.Context, c *client.Client) error {
 func (f *fileRunner) checkFiles() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
+	// Reading a static role creates nothing.
+	if current := f.inFiles.Load(); current != nil && isStaticPassword(current) {
+		return nil
+	}
 
 	for _, file := range f.files {
 		if err := file.Check(); err != nil {
@@ -135,29 +143,10 @@ func (f *fileRunner) handOver(next *client.Secret, life time.Duration) (time.Dur
 	}
 	f.inFiles.Store(next)
 	f.outage = outage{}
+	f.refused = false
 
 	f.chooseOverlap(life)
 	return f.overlap, nil
-}
-
-// checkFirst returns an error if the first credential shows that the flags cannot be obeyed.
-func (f *fileRunner) checkFirst(first *client.Secret, life time.Duration) error {
-	wanted := f.flags.overlap.Duration()
-	switch {
-	// A second holder of a lock is what a lock prevents, and a command must not outlive its lock.
-	case first.MountType == "lock":
-		return kit.Usagef(`-file cannot be used with a lock. Use "leasehold lock".`)
-
-	case isStaticPassword(first) && wanted != 0:
-		return kit.Usagef("-overlap cannot be used with a static role. Set the overlap of the role instead.")
-
-	case wanted > life/2:
-		err := fmt.Errorf("the credential can live for %s, which allows an overlap of %s at most", kit.FormatDuration(life),
-			kit.FormatDuration(life/2))
-		return kit.Local(err, "planning an overlap of "+kit.FormatDuration(wanted),
-			"a shorter -overlap, or a higher maximum TTL for the role and for the token.")
-	}
-	return nil
 }
 
 // fill writes the files, and reports whether their content has changed.
@@ -192,27 +181,19 @@ func (f *fileRunner) announce(next *client.Secret) {
 	}
 }
 
-// chooseOverlap sets the overlap for a credential with the given life, and says so if that is less than the command may count on.
-func (f *fileRunner) chooseOverlap(life time.Duration) {
-	wanted := f.flags.overlap.Duration()
-	if wanted == 0 {
-		wanted = defaultOverlap
-	}
-
-	overlap := min(wanted, life/2)
-	if life != 0 && overlap < wanted && overlap != f.overlap {
-		fmt.Fprintf(f.out.Stderr, "Note: the credential can live for %s, so the overlap is %s. A connection must not be kept for longer.\n",
-			kit.FormatDuration(life), kit.FormatDuration(overlap))
-	}
-	f.overlap = overlap
-}
-
 // execute runs the command until it ends. Without one, it waits for a signal.
 func (f *fileRunner) execute() (code int, gone bool) {
-	// A Keeper that ends has no credential any more, even if -on-lost lets the command go on.
 	go func() {
-		<-f.keeper.Done()
-		f.close()
+		// A Keeper that ends has no credential any more, even if -on-lost lets the command go on.
+		defer f.close()
+		for {
+			select {
+			case <-f.keeper.Done():
+				return
+			case <-time.After(tendInterval):
+				f.tend()
+			}
+		}
 	}()
 
 	if f.program != "" {
@@ -230,13 +211,22 @@ func (f *fileRunner) release() bool {
 	return f.runner.release()
 }
 
-// removeIfEnded removes the files if their credential has ended. It is called when a login was refused, so that no other will follow soon.
-func (f *fileRunner) removeIfEnded() {
+// tend removes the files if their credential has ended and no other will follow soon. While it is valid, it writes those that are missing.
+func (f *fileRunner) tend() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	if f.running != nil && !f.closed && f.running.Remaining() == 0 && f.remove() {
-		fmt.Fprintf(f.out.Stderr, "%s Removed %s: the credential has ended, and the login is refused. \"run\" keeps trying.\n",
+	switch {
+	case f.closed:
+	case f.keeper.Remaining() > 0:
+		if changed, err := f.fill(f.inFiles.Load()); err != nil {
+			f.reportFailure(err)
+		} else if changed {
+			fmt.Fprintf(f.out.Stderr, "Note: something has removed a file, so %s was written again.\n", f.paths())
+		}
+
+	case f.refused && f.remove():
+		fmt.Fprintf(f.out.Stderr, "%s Removed %s: its lease or token has ended, and the login is refused. \"run\" keeps trying.\n",
 			f.out.Paint(f.out.Stderr, kit.Yellow, "WARNING!"), f.paths())
 	}
 }

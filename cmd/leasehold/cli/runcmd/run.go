@@ -97,8 +97,8 @@ starts, is replaced atomically, and is removed at the end. The next credential i
 before the old one ends, which stays valid for -overlap. The command is stopped neither for that nor
 for an outage, so it must read the file for each new connection, or reload at -signal. The path may
 also be the static-creds of a role. Without a command, "run" keeps the file until it gets a signal.
-If the lease is revoked and the login is refused, "run" removes the file and keeps trying. Without
--method, -on-lost applies once the token has ended.
+A revoked lease is replaced. If the token has ended too, and the login is refused, "run" removes the
+file and keeps trying. Without -method, -on-lost applies once the token has ended.
 
 The exit code is the command's, or 128 plus the signal's number if a signal ended it; 127 if it is
 not found, 126 if it cannot be started. Signals are passed on to the command; while no command is
