@@ -77,6 +77,7 @@ func (k *Keeper) lookUpLife(ctx context.Context, h *held) (time.Duration, error)
 // planWithHandover is plan for a Keeper with a Handover.
 func (k *Keeper) planWithHandover(credential, token leaseState) (wait time.Duration, endErr error) {
 	wait = min(k.untilDue(credential, false), k.untilReplacedEarly(credential))
+	tokenIsEnding := credential.limit.byToken && clockUntil(credential.limit.end) < rounding
 
 	switch {
 	case k.config.Login != nil:
@@ -86,9 +87,9 @@ func (k *Keeper) planWithHandover(credential, token leaseState) (wait time.Durat
 	case k.token.gone.Load():
 		return 0, fmt.Errorf("the token is gone, and the credential with it: %w", token.err)
 
-	// Another credential of this token would end at the same time. The attempt at the end shows that the token is gone.
-	case k.tokenUsedUp() && k.credential.alive():
-		wait = clockUntil(k.credential.end())
+	// Another credential of this token would end at the same time. An attempt that is surely after it shows that the token is gone.
+	case k.tokenUsedUp(), tokenIsEnding:
+		wait = clockUntil(k.credential.end()) + rounding
 	}
 	return k.afterPause(wait), nil
 }

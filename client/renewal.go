@@ -248,8 +248,10 @@ func (r *Renewer) handleFailure(now time.Time, f *flight, err error) {
 		r.report(err)
 	}
 
-	// A Keeper's credential lives as long as its token does, also if no rule lets the token renew itself.
-	tokenLacksRule := r.leaseID == "" && r.keeper.onChange != nil && deniedToValidToken(err)
+	// A Keeper's credential lives as long as its token does, also if no rule lets the token renew itself. If none lets it renew the
+	// credential, a replacement would be refused in the same way, and so would the next.
+	isKeepersToken := r.leaseID == "" && r.keeper.onChange != nil
+	tokenLacksRule := (isKeepersToken || r.keeper.replaces) && deniedToValidToken(err)
 
 	roundComplete := t.failures%attemptsPerRound == 0
 	switch {

@@ -181,7 +181,7 @@ func TestAHandoverWithoutALoginEndsOnlyWhenTheServerRefusesTheToken(t *testing.T
 				c.serve(p, 9*time.Minute+30*time.Second)
 				c.wantMade(1, 1)
 
-				c.set(true)
+				c.set(outage > 0)
 				select {
 				case <-k.Done():
 					t.Fatalf("the Keeper has ended during the outage: %v", k.Err())
@@ -191,6 +191,9 @@ func TestAHandoverWithoutALoginEndsOnlyWhenTheServerRefusesTheToken(t *testing.T
 				c.set(false)
 				if err := k.Err(); err == nil || !strings.Contains(err.Error(), "the token is gone") {
 					t.Errorf("got %v, want that the token is gone", err)
+				}
+				if len(p.users) != 1 {
+					t.Errorf("got the users %v, want none for the last moment of the token", p.users)
 				}
 			})
 		})

@@ -110,3 +110,20 @@ func TestAKeeperStopsReplacingACredentialThatIsRenewedAgain(t *testing.T) {
 		}
 	})
 }
+
+// Without the default policy, a token may neither look its lease up nor renew it. That is no sign of a revocation.
+func TestAKeeperUsesACredentialThatItMayNotRenewUntilItsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, time.Hour, 24*time.Hour)
+		login := c.machine("24h", "24h")
+		c.must("auth/approle/role/app", map[string]any{"token_no_default_policy": true})
+		k := c.keep("", client.KeeperConfig{Login: login})
+		defer k.Stop()
+
+		time.Sleep(30 * time.Minute)
+		c.wantMade(1, 1)
+
+		time.Sleep(35 * time.Minute)
+		c.wantMade(2, 1)
+	})
+}

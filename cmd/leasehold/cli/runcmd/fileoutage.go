@@ -12,6 +12,8 @@ import (
 // renewalShift is how far the end of a credential must move to show that a renewal has succeeded. The Keeper knows it only roughly.
 const renewalShift = 2 * time.Second
 
+var errNoRoom = errors.New(`a quota or max_holders allows no further credential. "run" keeps trying, and uses the old one until it ends`)
+
 // outage is the time for which the cluster or the target has been failing. The errors differ from node to node and from attempt to attempt,
 // so only the first is printed. It is over once the credential was renewed or replaced.
 type outage struct {
@@ -24,11 +26,21 @@ func (f *fileRunner) report(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	if f.running == nil || f.closed || !isOutage(err) {
-		f.reportFailure(err)
-		return
-	}
+	switch {
+	case f.running != nil && !f.closed && isOutage(err):
+		f.reportOutage(err)
 
+	// The server's reason for these has counts and times, and would be another at each attempt.
+	case f.running != nil && (errors.Is(err, client.ErrLockHeld) || isOverQuota(err)):
+		f.reportFailure(errNoRoom)
+
+	default:
+		f.reportFailure(err)
+	}
+}
+
+// reportOutage prints the first failure of an outage.
+func (f *fileRunner) reportOutage(err error) {
 	left := f.running.Remaining()
 	end := time.Now().Add(left)
 	wasRenewed := left > 0 && end.Sub(f.outage.end) > renewalShift
@@ -54,4 +66,10 @@ func isOutage(err error) bool {
 	// A response without the server's messages is a proxy's.
 	refused, ok := errors.AsType[*client.Error](err)
 	return ok && (refused.ErrorCode == client.CodeRenewalFailed || refused.Errors == nil)
+}
+
+// isOverQuota reports whether an error is the refusal of a quota of leases.
+func isOverQuota(err error) bool {
+	refused, ok := errors.AsType[*client.Error](err)
+	return ok && refused.ErrorCode == client.CodeLeaseQuotaExceeded
 }

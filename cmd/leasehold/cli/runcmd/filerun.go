@@ -5,13 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/credfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 )
 
 // tendInterval is how often "run" looks at its files. That sends no request.
@@ -152,6 +155,9 @@ func (f *fileRunner) handOver(next *client.Secret, life time.Duration) (time.Dur
 // fill writes the files, and reports whether their content has changed.
 func (f *fileRunner) fill(secret *client.Secret) (changed bool, err error) {
 	fields, _ := fieldsOf(secret)
+	if isStaticPassword(secret) && fields["password"] == "" {
+		return false, kit.Local(errors.New("the static role has no password yet"), f.flags.doing, "write its password, or rotate it.")
+	}
 
 	var texts [][]byte
 	for _, template := range f.flags.templates {
@@ -202,7 +208,10 @@ func (f *fileRunner) execute() (code int, gone bool) {
 
 	// From now on the Keeper renews the token.
 	f.dropToken()
-	return f.awaitEnd(), true
+
+	// SIGHUP means that the terminal is gone. Without one it is a habitual request to reload, and the service still needs its file.
+	atTerminal := kit.IsTerminal(f.in.Stdin)
+	return f.awaitEnd(func(s os.Signal) bool { return supervise.AsksToEnd(s) || (atTerminal && s == syscall.SIGHUP) }), true
 }
 
 // release removes the files, and then revokes the lease.

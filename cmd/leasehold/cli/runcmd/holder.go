@@ -208,14 +208,10 @@ func (h *holder) reportFailure(err error) {
 		return
 	}
 
-	// The rest of a server's error names the request and differs each time, so only the reason is compared. Even that differs
-	// for a slot or a quota, where it has counts and times.
+	// The rest of a server's error names the request and differs each time, so only the reason is compared.
 	reason := err.Error()
 	if refused, ok := errors.AsType[*client.Error](err); ok {
 		reason = refused.Reason()
-		if refused.ErrorCode == client.CodeLockHeld || refused.ErrorCode == client.CodeLeaseQuotaExceeded {
-			reason = string(refused.ErrorCode)
-		}
 	}
 
 	if _, printed := h.reported.LoadOrStore(reason, true); !printed {

@@ -96,7 +96,7 @@ With -file=PATH=@TEMPLATE, the credential goes to a file instead, and no variabl
 starts, is replaced atomically, and is removed at the end. The next credential is written well
 before the old one ends, which stays valid for -overlap. The command is stopped neither for that nor
 for an outage, so it must read the file for each new connection, or reload at -signal. The path may
-also be the static-creds of a role. Without a command, "run" keeps the file until it gets a signal.
+also be the static-creds of a role. Without a command, "run" keeps the file until it gets SIGTERM.
 A revoked lease is replaced. If the token has ended too, and the login is refused, "run" removes the
 file and keeps trying. Without -method, -on-lost applies once the token has ended.
 

@@ -67,13 +67,13 @@ func (r *runner) execute() (code int, gone bool) {
 	return code, true
 }
 
-// awaitEnd takes the place of execute if there is no command. It returns the exit code when a signal arrives or the lease has ended.
-func (r *runner) awaitEnd() int {
+// awaitEnd takes the place of execute if there is no command. It returns the exit code when the lease has ended, or a signal arrives for
+// which ends is true.
+func (r *runner) awaitEnd(ends func(os.Signal) bool) int {
 	for {
 		select {
 		case s := <-r.signals:
-			// This includes SIGHUP: the credential must not outlive the terminal.
-			if !supervise.Ignorable(s) {
+			if ends(s) {
 				return kit.ExitOK
 			}
 		case <-r.keeper.Done():

@@ -2,8 +2,10 @@ package runcmd
 
 import (
 	"fmt"
+	"os"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 )
 
 // printedSession is the holding of "connect -print". In place of a command, a person uses the lease until a signal arrives.
@@ -17,7 +19,9 @@ func (p printedSession) execute() (code int, gone bool) {
 	if err := p.show(); err != nil {
 		return p.rep.Report(nil, err), true
 	}
-	return p.awaitEnd(), true
+
+	// This includes SIGHUP: the database user must not outlive the terminal.
+	return p.awaitEnd(func(s os.Signal) bool { return !supervise.Ignorable(s) }), true
 }
 
 // show prints the user with its password, and how long it lasts.
