@@ -76,7 +76,11 @@ func (k *Keeper) lookUpLife(ctx context.Context, h *held) (time.Duration, error)
 
 // planWithHandover is plan for a Keeper with a Handover.
 func (k *Keeper) planWithHandover(credential, token leaseState) (wait time.Duration, endErr error) {
-	wait = min(k.untilDue(credential, false), k.untilReplacedEarly(credential))
+	// The usual rules are left for a credential that is gone, or whose renewals fail.
+	wait = k.untilReplacedEarly(credential)
+	if credential.err != nil || !credential.final() {
+		wait = min(wait, k.untilDue(credential, false))
+	}
 	tokenIsEnding := credential.limit.byToken && clockUntil(credential.limit.end) < rounding
 
 	switch {
@@ -96,22 +100,23 @@ func (k *Keeper) planWithHandover(credential, token leaseState) (wait time.Durat
 
 // untilReplacedEarly returns the time until the credential must be replaced to leave the overlap before its limit, or be read again.
 func (k *Keeper) untilReplacedEarly(s leaseState) time.Duration {
+	l := s.latest()
 	switch {
 	case k.credential.renewer == nil:
 		return clockUntil(k.credential.readAgain)
-	case s.limit.end.IsZero():
+	case l.end.IsZero():
 		return forever
 	}
 
 	// The overlap comes first. The reserve for an outage and the spread must not reach back into the overlap with the previous credential,
 	// or there would be three at a time.
-	overlap := min(k.credential.overlap, s.limit.life/2)
+	overlap := min(k.credential.overlap, l.life/2)
 	needed := overlap + s.fetchTime(k.loginTook+k.fetchTook)
 	wanted := needed + s.ttl/2 + k.spreadOver(s.ttl/finalSpreadDivisor)
-	early := max(needed, min(wanted, s.limit.life-overlap-rounding))
+	early := max(needed, min(wanted, l.life-overlap-rounding))
 
 	// However slow a fetch is, a new credential must not be due at once.
-	return clockUntil(s.limit.end) - min(early, s.limit.life/3*2)
+	return clockUntil(l.end) - min(early, l.life/3*2)
 }
 
 // hasNoLease reports whether a secret is neither a lease nor a token, as the password of a static role.

@@ -46,8 +46,11 @@ func (r *Renewer) noteLimit(found limit) {
 	}
 }
 
-// tokenCutsNextShort reports whether the token of the current credential would end before another one has lived as long as that can.
-func (k *Keeper) tokenCutsNextShort() bool {
-	l := k.credential.state().limit
-	return k.credential.token == k.token && !l.tokenEnd.IsZero() && clockUntil(l.tokenEnd) < l.life
+// latest returns the limit of a lease. If renewals have stopped to extend it before that, or the limit is unknown, it is the lease's end.
+func (s leaseState) latest() limit {
+	endsEarlier := s.limit.end.IsZero() || s.limit.end.Sub(s.end()) > rounding
+	if s.final() && endsEarlier {
+		return limit{end: s.end(), life: s.ttl, byToken: s.byToken}
+	}
+	return s.limit
 }

@@ -32,7 +32,7 @@ func (k *Keeper) replace(ctx context.Context) error {
 	k.giveBackIfLost()
 
 	canLogIn := k.config.Login != nil
-	if canLogIn && (k.needsLogin() || k.tokenCutsNextShort()) {
+	if canLogIn && (k.needsLogin() || k.wantsLogin()) {
 		canLogIn = false
 		if err := k.loginBeforeFetch(ctx); err != nil {
 			return err
@@ -87,6 +87,8 @@ func (k *Keeper) fetch(ctx context.Context) (*held, error) {
 	var secret *Secret
 	var err error
 	k.callbacks.call(func() { secret, err = k.config.Fetch(ctx, c) })
+
+	k.fetchDenied = deniedToValidToken(err)
 
 	// A success, a final refusal or a conflict uses the idempotency key up. After any other failure the next attempt has the same key, so
 	// that a lost response leaves no second credential.

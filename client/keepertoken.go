@@ -11,6 +11,9 @@ import (
 // errSameToken means that Login has returned the token that is ending. Whoever manages that may still replace it in time.
 var errSameToken = errors.New("the token is about to end, and Login has no new one yet")
 
+// freshLogin is the time after a login in which another is not expected to give a better token.
+const freshLogin = 5 * time.Minute
+
 // tokenState returns the state of a token, adjusted for planning its replacement.
 func (k *Keeper) tokenState(token *held) leaseState {
 	s := token.state()
@@ -36,7 +39,7 @@ func (k *Keeper) tokenUsedUp() bool {
 	atTokensEnd := s.byToken && s.final() && !s.revoked() && !s.lost
 
 	// With a Handover, a credential whose renewals still work is replaced only because of its limit.
-	dueByTokensLimit := k.config.Handover != nil && s.limit.byToken && s.err == nil && !s.stuck && clockNow().Before(s.end())
+	dueByTokensLimit := k.config.Handover != nil && s.latest().byToken && s.err == nil && !s.stuck && clockNow().Before(s.end())
 	return k.credential.token == k.token && (atTokensEnd || dueByTokensLimit)
 }
 
@@ -45,9 +48,21 @@ func (k *Keeper) needsLogin() bool {
 	return k.tokenUsedUp() || k.untilDue(k.tokenState(k.token), false) <= 0
 }
 
-// loginBeforeFetch logs in. If that fails, it returns nil all the same, provided that the old token can give a credential that lasts longer.
+// wantsLogin reports whether a new token would serve the next fetch better than the current one, which still works.
+func (k *Keeper) wantsLogin() bool {
+	// A token keeps the policies that it was made with. One that has waited for its first credential has used up some of its life.
+	isUnused := k.token != k.credential.token
+	if (isUnused || k.fetchDenied) && clockSince(k.loggedIn) > freshLogin {
+		return true
+	}
+
+	l := k.credential.state().limit
+	return !isUnused && !l.tokenEnd.IsZero() && clockUntil(l.tokenEnd) < l.life
+}
+
+// loginBeforeFetch logs in. If that fails, it still returns nil if the old token can give a credential that lasts longer.
 func (k *Keeper) loginBeforeFetch(ctx context.Context) error {
-	// A login that only gives the next credential a longer life must not keep the program waiting for that credential.
+	// A login that is only wanted must not keep the program waiting for its credential.
 	limited := ctx
 	if !k.needsLogin() {
 		var cancel context.CancelFunc
@@ -154,6 +169,7 @@ func (k *Keeper) login(ctx context.Context) error {
 		k.retire(0, k.token)
 	}
 	k.token = token
+	k.loggedIn = clockNow()
 	k.loginTook = clockSince(begin)
 
 	k.mu.Lock()

@@ -127,3 +127,53 @@ func TestAKeeperUsesACredentialThatItMayNotRenewUntilItsEnd(t *testing.T) {
 		c.wantMade(2, 1)
 	})
 }
+
+// The target is down for long enough that a replacement is tried. Its login succeeds and its fetch fails, and then the renewals work again.
+// The token of that login has little time left when the credential is really due.
+func TestATokenFromAFailedReplacementDoesNotCutTheNextCredentialShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 10*time.Minute, 4*time.Hour)
+		p := &pool{overlap: 70 * time.Minute}
+		k := c.keep("", client.KeeperConfig{Login: c.machine("1h", "4h"), Handover: p.handOver})
+		defer k.Stop()
+
+		c.Fake.Inject(fake.Fault{Action: fake.Renew})
+		c.Fake.Inject(fake.Fault{Action: fake.Create})
+		time.Sleep(6 * time.Minute)
+
+		// The quota makes sure that a renewal succeeds before a fetch does.
+		c.must("sys/quotas/lease-count/one", map[string]any{"path": "db/", "max_leases": 1})
+		c.Fake.Heal()
+		time.Sleep(3 * time.Minute)
+		c.must("sys/quotas/lease-count/one", map[string]any{"path": "db/", "max_leases": 100})
+
+		<-k.Changes()
+		if got := p.lives[1]; got < 3*time.Hour {
+			t.Errorf("the second credential, after %v, can live for %v, want about 4h", p.times[1].Sub(p.times[0]), got)
+		}
+	})
+}
+
+// The role of the login has the wrong policy for a moment, and a token keeps the policies with which it was made.
+func TestAKeeperLogsInAgainIfItsNewTokenIsDeniedTheCredential(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 10*time.Minute, 4*time.Hour)
+		p := &pool{overlap: 70 * time.Minute}
+		k := c.keep("", client.KeeperConfig{Login: c.machine("1h", "4h"), Handover: p.handOver})
+		defer k.Stop()
+
+		c.must("auth/approle/role/app", map[string]any{"token_policies": "misspelt"})
+		for c.count("PUT auth/approle/login") < 2 {
+			time.Sleep(time.Minute)
+		}
+		c.must("auth/approle/role/app", map[string]any{"token_policies": "app"})
+
+		for start := time.Now(); time.Since(start) < 2*time.Hour; time.Sleep(time.Minute) {
+			if k.Remaining() == 0 {
+				ended := time.Now()
+				<-k.Changes()
+				t.Fatalf("there was no credential for %v, from %v after the role was corrected", time.Since(ended), ended.Sub(start))
+			}
+		}
+	})
+}

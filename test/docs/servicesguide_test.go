@@ -18,6 +18,7 @@ func TestServicesGuide(t *testing.T) {
 	admin := inApp(t, sh, postgres)
 	admin("CREATE ROLE shop LOGIN PASSWORD 'shared'; CREATE TABLE orders (id serial); ALTER TABLE orders OWNER TO shop")
 	_, role, ids := appRoleSteps(t)
+	role = strings.Replace(role, "token_policies=shop", "token_policies=shop-writer", 1)
 
 	const address = "127.0.0.1:8593"
 	unit := strings.ReplaceAll(step{page: servicesPage, block: "[Service]"}.find(t).text, "\\\n", "")

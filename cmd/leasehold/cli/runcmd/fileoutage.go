@@ -6,13 +6,20 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/credfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 // renewalShift is how far the end of a credential must move to show that a renewal has succeeded. The Keeper knows it only roughly.
 const renewalShift = 2 * time.Second
 
-var errNoRoom = errors.New(`a quota or max_holders allows no further credential. "run" keeps trying, and uses the old one until it ends`)
+// These take the place of errors whose own texts do not say what follows for the service.
+var (
+	errNoRoom = errors.New(`a quota or max_holders allows no further credential. "run" keeps trying, and uses the old one until it ends`)
+	errEnded  = errors.New("the lease or its token was revoked, or has expired")
+	errEdited = errors.New(`somebody has changed a file, so "run" takes no new credential, and the current one will end. ` +
+		`Remove that file, and it is written again`)
+)
 
 // outage is the time for which the cluster or the target has been failing. The errors differ from node to node and from attempt to attempt,
 // so only the first is printed. It is over once the credential was renewed or replaced.
@@ -27,16 +34,26 @@ func (f *fileRunner) report(err error) {
 	defer f.mu.Unlock()
 
 	switch {
-	case f.running != nil && !f.closed && isOutage(err):
-		f.reportOutage(err)
-
-	// The server's reason for these has counts and times, and would be another at each attempt.
-	case f.running != nil && (errors.Is(err, client.ErrLockHeld) || isOverQuota(err)):
-		f.reportFailure(errNoRoom)
-
-	default:
+	case f.running == nil || f.closed:
 		f.reportFailure(err)
+	case isOutage(err):
+		f.reportOutage(err)
+	default:
+		f.reportFailure(explained(err))
 	}
+}
+
+// explained returns the error that says best what a failure means while the files are in use.
+func explained(err error) error {
+	switch {
+	case errors.Is(err, client.ErrLockHeld), isOverQuota(err):
+		return errNoRoom
+	case errors.Is(err, client.ErrLeaseNotFound), errors.Is(err, client.ErrLeaseExpired):
+		return errEnded
+	case errors.Is(err, credfile.ErrForeign):
+		return errEdited
+	}
+	return err
 }
 
 // reportOutage prints the first failure of an outage.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -17,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 )
 
-// tendInterval is how often "run" looks at its files. That sends no request.
-const tendInterval = time.Second
+// repeatNotesAfter is the least time after which a failure is printed again.
+const repeatNotesAfter = time.Hour
 
 // fileRunner is the holding of "run -file". Its Keeper hands each credential over to the files, and the command goes on running.
 type fileRunner struct {
@@ -26,17 +25,19 @@ type fileRunner struct {
 	files []*credfile.File // in the order of flags.templates
 
 	// mu guards the files and the fields below, which the Keeper's goroutines use.
-	mu      sync.Mutex
-	running *client.Keeper // nil until take has returned
-	closed  bool           // the files are gone for good
-	refused bool           // the last login was refused, and no credential has come since
-	overlap time.Duration  // the overlap that was returned for the last credential
-	outage  outage
+	mu        sync.Mutex
+	running   *client.Keeper // nil until take has returned
+	closed    bool           // the files are gone for good
+	refused   bool           // the last login was refused, and no credential has come since
+	overlap   time.Duration  // the overlap that was returned for the last credential
+	outage    outage
+	gap       int       // how often tend has found no valid credential since the last one
+	forgotten time.Time // when the failures that were printed were last forgotten
 }
 
 // newFileRunner claims the files, so that a path that cannot be used is refused before there is a lease. The caller must call close.
 func newFileRunner(r *runner) (*fileRunner, error) {
-	f := &fileRunner{runner: r}
+	f := &fileRunner{runner: r, forgotten: time.Now()}
 	r.refilled = make(chan struct{}, 1)
 
 	for _, template := range r.flags.templates {
@@ -147,6 +148,7 @@ func (f *fileRunner) handOver(next *client.Secret, life time.Duration) (time.Dur
 	f.inFiles.Store(next)
 	f.outage = outage{}
 	f.refused = false
+	f.gap = 0
 
 	f.chooseOverlap(life)
 	return f.overlap, nil
@@ -178,8 +180,11 @@ func (f *fileRunner) fill(secret *client.Secret) (changed bool, err error) {
 func (f *fileRunner) announce(next *client.Secret) {
 	fmt.Fprintf(f.out.Stderr, "Wrote a new credential to %s: %s.\n", f.paths(), nameOf(next))
 
-	// The failures that follow are printed again, even if their reasons are the same.
-	f.reported.Clear()
+	// A failure that returns is printed again, but not with each of many short-lived credentials.
+	if time.Since(f.forgotten) > repeatNotesAfter {
+		f.forgotten = time.Now()
+		f.reported.Clear()
+	}
 
 	select {
 	case f.refilled <- struct{}{}:
@@ -218,65 +223,6 @@ func (f *fileRunner) execute() (code int, gone bool) {
 func (f *fileRunner) release() bool {
 	f.close()
 	return f.runner.release()
-}
-
-// tend removes the files if their credential has ended and no other will follow soon. While it is valid, it writes those that are missing.
-func (f *fileRunner) tend() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-
-	switch {
-	case f.closed:
-	case f.keeper.Remaining() > 0:
-		if changed, err := f.fill(f.inFiles.Load()); err != nil {
-			f.reportFailure(err)
-		} else if changed {
-			fmt.Fprintf(f.out.Stderr, "Note: something has removed a file, so %s was written again.\n", f.paths())
-		}
-
-	case f.refused && f.remove():
-		fmt.Fprintf(f.out.Stderr, "%s Removed %s: its lease or token has ended, and the login is refused. \"run\" keeps trying.\n",
-			f.out.Paint(f.out.Stderr, kit.Yellow, "WARNING!"), f.paths())
-	}
-}
-
-// close removes the files and gives their paths up. It may be called more than once.
-func (f *fileRunner) close() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.closed {
-		return
-	}
-	f.closed = true
-
-	// The file of a sidecar that was killed still serves its program, so a start that fails leaves it alone.
-	if f.inFiles.Load() != nil {
-		f.remove()
-	}
-	for _, file := range f.files {
-		file.Close()
-	}
-}
-
-// remove deletes the files, and reports whether there was any.
-func (f *fileRunner) remove() (removedAny bool) {
-	for _, file := range f.files {
-		removed, err := file.Remove()
-		if err != nil {
-			f.reportFailure(fmt.Errorf("%s was not removed: %w", file.Path(), err))
-		}
-		removedAny = removedAny || (removed && err == nil)
-	}
-	return removedAny
-}
-
-// paths lists the files for a message.
-func (f *fileRunner) paths() string {
-	var paths []string
-	for _, file := range f.files {
-		paths = append(paths, file.Path())
-	}
-	return strings.Join(paths, ", ")
 }
 
 // isStaticPassword reports whether a response is the password of a static role.
