@@ -27,8 +27,9 @@ need_module() { /usr/bin/python3 -c "import $1" 2>/dev/null || missing+=("$2"); 
 need gcc gcc libc6-dev # for the race detector
 need curl curl
 need git git
-need /usr/bin/eslint eslint # with ShellCheck, for scripts/lint-scripts.sh
+need /usr/bin/eslint eslint # with the next two, for scripts/lint-scripts.sh
 need shellcheck shellcheck
+need pyflakes3 pyflakes3
 need groff groff-base # renders the manual pages
 need pgrep procps
 need strace strace # shows that appends are synced, and makes syncs fail

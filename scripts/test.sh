@@ -331,7 +331,7 @@ main() {
         tag=""
       fi
       lint
-      [[ -z "$tag" ]] || step "ESLint and ShellCheck" scripts/lint-scripts.sh
+      [[ -z "$tag" ]] || step "ESLint, ShellCheck and Pyflakes" scripts/lint-scripts.sh
       step "build" make -s build
       run_tests "$tag" "$(all_files "$tag" | without "$(repeated_files)")" 2
       ;;
