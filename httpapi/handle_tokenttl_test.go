@@ -87,7 +87,7 @@ func TestALeaseSaysThatItsRenewableTokenIsAboutToExpire(t *testing.T) {
 				t.Errorf("%+v: got %s", c, got.text)
 			}
 
-			if (got.body["token_expires_in"] == 20.0) != c.warned {
+			if (fmt.Sprint(got.body["token_expires_in"]) == "20") != c.warned {
 				t.Errorf("%+v: got %s, want token_expires_in 20 together with the warning", c, got.text)
 			}
 
