@@ -3,6 +3,7 @@
 package database_test
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -79,9 +80,10 @@ func TestAReadDuringARotationAfterALeakWaitsForTheNewPasswordOrWarns(t *testing.
 	s.create(fields{"overlap": "10m"})
 	leaked := s.after(10 * time.Minute)
 
-	// The leader is lost once Redis refuses the leaked password, so the rotation stays open.
+	// The leader is lost once all nodes refuse the leaked password, so the rotation stays open. They lose it in any order.
+	acceptsLeaked := func(node *dbtest.Redis) bool { return node.Accepts(leaked.username, leaked.password) }
 	s.Proposer.Fault(func(fsm.Command) lessortest.Outcome {
-		if s.nodes[1].Accepts(leaked.username, leaked.password) {
+		if slices.ContainsFunc(s.nodes, acceptsLeaked) {
 			return lessortest.Commit
 		}
 		return lessortest.Refuse
