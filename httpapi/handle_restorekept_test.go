@@ -329,3 +329,49 @@ func TestS33_ARestoreAsksForTheMemoryOfTheLeasesThatItKeeps(t *testing.T) {
 		}
 	})
 }
+
+// slowlyRestoringNode is a restoringNode that takes some time before it proposes a restore.
+type slowlyRestoringNode struct{ restoringNode }
+
+func (n slowlyRestoringNode) Restore(ctx context.Context, state *fsm.State, plan snapshot.Restore) error {
+	time.Sleep(time.Second)
+	return n.restoringNode.Restore(ctx, state, plan)
+}
+
+// The later snapshot fits the state at which it arrives. But by its turn, the other restore has ended a lease that it would not bring back.
+func TestS33_OfTwoRestoresAtOnceTheSecondGoesByTheResultOfTheFirst(t *testing.T) {
+	withRestores(t, func(t *testing.T, r restorable) {
+		node := newServer(r.node, func(cfg *httpapi.Config) { cfg.Operator = slowlyRestoringNode{restoringNode{r.node}} })
+		earlier, revoked := r.savedBeforeARevocation()
+		r.login("loud", r.loud)
+		later := r.saved()
+
+		first := r.start(node, "POST", restorePath, "root", earlier)
+		second := r.start(node, "POST", restorePath, "root", later)
+
+		want(t, "the first restore", <-first, 204)
+		want(t, "the second restore", <-second, 409)
+		if got := r.outcome(revoked); got != "kept" {
+			t.Errorf("the outcome is %q, want kept leases", got)
+		}
+	})
+}
+
+func TestS33_EventsTellOfARestoreAndOfTheLeasesThatItEnds(t *testing.T) {
+	withRestores(t, func(t *testing.T, r restorable) {
+		backup := r.saved()
+		id, _ := r.login("loud", r.loud)
+		at, inTeam := r.serve(r.server.Handler()), header("X-Vault-Namespace", "loud")
+		open := follow(t, at, r.loud, "?types=revoking", "", inTeam)
+		defer open.cancel()
+
+		r.must("POST", restorePath, "root", backup)
+
+		open.wants("gap")
+		later := follow(t, at, r.loud, "?types=revoking&since=1h", "", inTeam)
+		defer later.cancel()
+		if e := later.next(); e == nil || e.LeaseID != id || e.Cause != "restored" {
+			t.Errorf("got the event %+v, want the end of %s with the cause restored", e, id)
+		}
+	})
+}

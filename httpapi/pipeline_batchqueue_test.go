@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -94,6 +95,33 @@ func TestAQueuedBatchRenewsNothingForATokenThatHasExpired(t *testing.T) {
 
 		if got := <-queued; strings.Contains(got.text, `{"status":200,`) {
 			t.Errorf("got %.200s, want all items to be refused", got.text)
+		}
+	})
+}
+
+// The items of a queued batch are looked at before its wait, and admitted after it.
+func TestARateLimitCountsTheItemsOfAQueuedBatchOnce(t *testing.T) {
+	atBothNodes(t, queueMemory, func(t *testing.T, w *teams, node *httpapi.Server) {
+		const spare = 5
+		rule := fmt.Sprintf(`{"path":"loud/db","rate":%d,"interval":"1h"}`, 2*queuedItems+spare)
+		want(t, "the rate limit", w.root("POST", "sys/quotas/rate-limit/db", rule), 204)
+		w.sync()
+
+		heal := w.Fake.Hang(fake.Create)
+		w.start(node, "POST", "loud/sys/leases/batch", w.loud, batchOf(queuedItems, issueAtTarget))
+		queued := w.start(node, "POST", "loud/sys/leases/batch", w.loud, batchOf(queuedItems, `{"operation":"issue","path":"db/creds/queued"}`))
+		if len(queued) > 0 || w.reachedTarget(fake.Create, "queued") {
+			t.Error("the batch was not queued")
+		}
+		heal()
+		w.background.Wait()
+
+		if served := strings.Count((<-queued).text, `{"status":200,`); served != queuedItems {
+			t.Errorf("%d items of the queued batch were served, want %d", served, queuedItems)
+		}
+		next := ask(t, node.Handler(), "POST", "loud/sys/leases/batch", w.loud, batchOf(spare+1, issueAtTarget))
+		if got, want := itemStatuses(t, next), fmt.Sprintf("map[200:%d 429:1]", spare); got != want {
+			t.Errorf("the next batch has the statuses %s, want %s", got, want)
 		}
 	})
 }
