@@ -224,9 +224,11 @@ func TestAReadNamesALeaderThatItCannotConnectTo(t *testing.T) {
 func TestALeaderThatCommitsNothingIsUnhealthy(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
-		var failing sync.Map // has the IDs of the nodes whose appends fail
+		var failing sync.Map    // has the IDs of the nodes whose appends fail
+		var paused atomic.Int64 // for how long all processes have been paused, in nanoseconds
 		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			cfg.Problems = new(health.Problems)
+			cfg.Now = func() time.Time { return time.Now().Add(time.Duration(paused.Load())) }
 			id := cfg.NodeID
 			cfg.WrapLogStore = func(log raft.LogStore) raft.LogStore {
 				return hookedLog{log, func() error {
@@ -263,6 +265,21 @@ func TestALeaderThatCommitsNothingIsUnhealthy(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantCommitting("after the repair", true)
+
+		// An entry that waits when the process is paused has not waited for long when that goes on.
+		failing.Store(followers[0].ID(), nil)
+		failing.Store(followers[1].ID(), nil)
+		go func() { written <- leader.SetAutopilot(t.Context(), fsm.Autopilot{MinQuorum: 3}) }()
+		time.Sleep(cluster.DefaultStallLimit / 4)
+		paused.Add(int64(time.Hour))
+		if h := leader.Health(); hasProblem(h, health.NotCommitting) {
+			t.Errorf("after a pause: the leader has the problems %+v, want none about commits", h.Problems)
+		}
+
+		failing.Clear()
+		if err := <-written; err != nil {
+			t.Fatal(err)
+		}
 	})
 }
 

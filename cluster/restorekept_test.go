@@ -93,3 +93,33 @@ func TestS33_KeptLeasesReachALateFollowerAndOutlastARestart(t *testing.T) {
 		}
 	})
 }
+
+// A snapshot is the cluster's own for as long as its log goes on, whichever machines hold that.
+func TestS33_ASnapshotKeepsTheLeasesAfterAllMembersWereReplaced(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := startRestorable(t, 3, clustertest.Options{Disk: true})
+		state := savedBeforeTokensChange(t, c)
+
+		for _, old := range []string{"n1", "n2", "n3"} {
+			c.Join()
+			c.Wait("the new member's vote", func() bool { return voters(t, c.WaitLeader()) == 4 })
+			c.Stop(old)
+			c.Wait("the removal of "+old, func() bool { return c.WaitLeader().RemovePeer(within(t, 5*time.Second), old) == nil })
+			c.Forget(old)
+		}
+
+		leader := c.WaitLeader()
+		if why, err := state().MayKeepLeases(leader.State()); why != "" || err != nil {
+			t.Fatalf("the restore could not keep the leases: %q, %v", why, err)
+		}
+		if err := leader.Restore(within(t, 20*time.Second), state(), snapshot.Restore{Reason: "a test", KeepLeases: true}); err != nil {
+			t.Fatal(err)
+		}
+
+		c.WaitApplied()
+		for _, n := range c.Nodes() {
+			wantTokens(t, n, "lasting")
+		}
+	})
+}
