@@ -81,7 +81,28 @@ func TestAHandoverLeavesTheWholeOverlapThroughOutagesOfHalfTheTTL(t *testing.T) 
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, s.TTL, s.Max)
 			p := &pool{overlap: s.Overlap}
-			k := c.keep("", client.KeeperConfig{Login: c.machine(s.TTL.String(), s.TokenMax.String()), Handover: p.handOver})
+			login := c.machine(s.TTL.String(), s.TokenMax.String())
+
+			// An outage that ends between a login and its fetch leaves the credential to the old token, which may cut it short.
+			var loginFailed bool
+			var excused []bool
+			k := c.keep("", client.KeeperConfig{
+				Login: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
+					token, err := login(ctx, c)
+					loginFailed = err != nil
+					return token, err
+				},
+				Fetch: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
+					secret, err := fetch(ctx, c)
+					if err == nil {
+						excused = append(excused, loginFailed)
+					}
+					loginFailed = false
+					return secret, err
+				},
+				Handover: p.handOver,
+			})
+			defer k.Stop()
 
 			for range 10 {
 				c.serve(p, seconds(60, 120))
@@ -96,8 +117,10 @@ func TestAHandoverLeavesTheWholeOverlapThroughOutagesOfHalfTheTTL(t *testing.T) 
 			}
 			c.wantMade(len(p.users), 0)
 
-			if got, want := p.lives[0], min(s.Max, s.TokenMax); got != want {
-				t.Errorf("the first credential could live for %v, want %v", got, want)
+			for i, got := range p.lives {
+				if want := min(s.Max, s.TokenMax); got != want && !excused[i] {
+					t.Errorf("credential %d could live for %v, want %v", i+1, got, want)
+				}
 			}
 		})
 	}
