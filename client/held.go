@@ -26,6 +26,7 @@ type held struct {
 
 	// Only the goroutine that runs the Keeper uses these.
 	overlap      time.Duration // how long a credential stays valid after it was replaced
+	loggedIn     time.Time     // when Login has returned a token
 	neededUntil  time.Time     // when the last overlap of a token's credentials ends
 	readAgain    time.Time     // when a secret without a lease, which has no Renewer, is fetched again
 	overdueSince time.Time     // since when such a secret has been due to change; zero if it is not

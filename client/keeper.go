@@ -103,7 +103,6 @@ type Keeper struct {
 	pause                time.Duration  // the least time until the next
 	loginTook, fetchTook time.Duration  // how long the last login and the last fetch took
 	spread               float64        // the random share of the spread by which the credential is replaced early, from 0 to 1
-	loggedIn             time.Time      // when the last login has succeeded
 	fetchDenied          bool           // the last fetch was refused for the lack of a rule
 	warned               bool           // the end of the token has been reported
 	announced            attended.Cause // the cause in the last notice to the observer

@@ -51,6 +51,12 @@ func (k *Keeper) lookUpLife(ctx context.Context, h *held) (time.Duration, error)
 		return r.ttl, nil
 	}
 
+	// If the last credential was refused its renewals before its limit, this one will be too.
+	last := k.credential.state()
+	if !last.renewable && last.latest().life < last.limit.life {
+		return r.ttl, nil
+	}
+
 	// A program may be waiting for a replacement, so that gets one short attempt.
 	isFirst := h == k.credential
 	c := r.c
@@ -69,7 +75,7 @@ func (k *Keeper) lookUpLife(ctx context.Context, h *held) (time.Duration, error)
 		return 0, fmt.Errorf("look up the new credential: %w", err)
 	default:
 		// The next check finds the limit. Until then, the credential is taken to be like the last one.
-		return cmp.Or(k.credential.state().limit.life, r.ttl), nil
+		return cmp.Or(last.limit.life, r.ttl), nil
 	}
 	return cmp.Or(r.limit.life, r.ttl), nil
 }

@@ -11,8 +11,14 @@ import (
 // errSameToken means that Login has returned the token that is ending. Whoever manages that may still replace it in time.
 var errSameToken = errors.New("the token is about to end, and Login has no new one yet")
 
-// freshLogin is the time after a login in which another is not expected to give a better token.
-const freshLogin = 5 * time.Minute
+const (
+	// freshLogin is the time after a login in which another is not expected to bring other policies.
+	freshLogin = 5 * time.Minute
+	// youngTokenDivisor gives the part of a credential's life that is not worth another login.
+	youngTokenDivisor = 10
+	// loginWaitDivisor gives the part of a credential's remaining time for which a login that is only wanted may take.
+	loginWaitDivisor = 20
+)
 
 // tokenState returns the state of a token, adjusted for planning its replacement.
 func (k *Keeper) tokenState(token *held) leaseState {
@@ -50,28 +56,30 @@ func (k *Keeper) needsLogin() bool {
 
 // wantsLogin reports whether a new token would serve the next fetch better than the current one, which still works.
 func (k *Keeper) wantsLogin() bool {
-	// A token keeps the policies that it was made with. One that has waited for its first credential has used up some of its life.
-	isUnused := k.token != k.credential.token
-	if (isUnused || k.fetchDenied) && clockSince(k.loggedIn) > freshLogin {
+	// A token keeps the policies that it was made with.
+	age := clockSince(k.token.loggedIn)
+	if k.fetchDenied && age > freshLogin {
 		return true
 	}
 
-	l := k.credential.state().limit
-	return !isUnused && !l.tokenEnd.IsZero() && clockUntil(l.tokenEnd) < l.life
+	// The next credential and the current token are taken to live as long as the last credential and its token.
+	s := k.credential.state()
+	life, tokenLife := s.latest().life, s.limit.tokenEnd.Sub(k.credential.token.loggedIn)
+	return !s.limit.tokenEnd.IsZero() && age > max(tokenLife-life, life/youngTokenDivisor)
 }
 
-// loginBeforeFetch logs in. If that fails, it still returns nil if the old token can give a credential that lasts longer.
+// loginBeforeFetch logs in. If that fails, it still returns nil if the current token should be used.
 func (k *Keeper) loginBeforeFetch(ctx context.Context) error {
 	// A login that is only wanted must not keep the program waiting for its credential.
 	limited := ctx
 	if !k.needsLogin() {
 		var cancel context.CancelFunc
-		limited, cancel = context.WithTimeout(ctx, max(hedgeDelay, withMargin(k.loginTook)))
+		limited, cancel = context.WithTimeout(ctx, max(hedgeDelay, withMargin(k.loginTook), k.Remaining()/loginWaitDivisor))
 		defer cancel()
 	}
 
 	err := k.login(limited)
-	if err == nil || !k.tokenStillServes() {
+	if err == nil || !k.fallsBack(err) {
 		return err
 	}
 
@@ -81,11 +89,24 @@ func (k *Keeper) loginBeforeFetch(ctx context.Context) error {
 	return nil
 }
 
-// tokenStillServes reports whether a token that is due can give a credential that outlives the current one.
-func (k *Keeper) tokenStillServes() bool {
+// fallsBack reports whether the current token should fetch the next credential, after a login has failed with err.
+func (k *Keeper) fallsBack(err error) bool {
 	s := k.credential.state()
-	isDue := k.untilDue(s, false) <= 0 || (k.config.Handover != nil && k.untilReplacedEarly(s) <= 0)
-	return k.token.alive() && !k.tokenUsedUp() && isDue
+	mayBeOutage := CodeOf(err) == Unavailable || CodeOf(err) == Uncertain
+
+	switch {
+	case !k.token.alive(), k.tokenUsedUp():
+		return false
+	case !k.credential.alive():
+		return true
+
+	// After an outage a login works too, so it is tried again for as long as that leaves the overlap.
+	case mayBeOutage && !s.final() && clockUntil(s.latest().end) > k.credential.overlap:
+		return false
+	}
+
+	// If only the token is due, another credential of it would gain nothing.
+	return k.untilDue(s, false) <= 0 || (k.config.Handover != nil && k.untilReplacedEarly(s) <= 0)
 }
 
 // cutShortByToken reports whether the old token leaves a new credential too little time to be worth a change.
@@ -169,7 +190,7 @@ func (k *Keeper) login(ctx context.Context) error {
 		k.retire(0, k.token)
 	}
 	k.token = token
-	k.loggedIn = clockNow()
+	token.loggedIn = clockNow()
 	k.loginTook = clockSince(begin)
 
 	k.mu.Lock()

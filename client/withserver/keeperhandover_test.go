@@ -81,27 +81,7 @@ func TestAHandoverLeavesTheWholeOverlapThroughOutagesOfHalfTheTTL(t *testing.T) 
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, s.TTL, s.Max)
 			p := &pool{overlap: s.Overlap}
-			login := c.machine(s.TTL.String(), s.TokenMax.String())
-
-			// An outage that ends between a login and its fetch leaves the credential to the old token, which may cut it short.
-			var loginFailed bool
-			var excused []bool
-			k := c.keep("", client.KeeperConfig{
-				Login: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
-					token, err := login(ctx, c)
-					loginFailed = err != nil
-					return token, err
-				},
-				Fetch: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
-					secret, err := fetch(ctx, c)
-					if err == nil {
-						excused = append(excused, loginFailed)
-					}
-					loginFailed = false
-					return secret, err
-				},
-				Handover: p.handOver,
-			})
+			k := c.keep("", client.KeeperConfig{Login: c.machine(s.TTL.String(), s.TokenMax.String()), Handover: p.handOver})
 			defer k.Stop()
 
 			for range 10 {
@@ -118,7 +98,7 @@ func TestAHandoverLeavesTheWholeOverlapThroughOutagesOfHalfTheTTL(t *testing.T) 
 			c.wantMade(len(p.users), 0)
 
 			for i, got := range p.lives {
-				if want := min(s.Max, s.TokenMax); got != want && !excused[i] {
+				if want := min(s.Max, s.TokenMax); got != want {
 					t.Errorf("credential %d could live for %v, want %v", i+1, got, want)
 				}
 			}
@@ -183,7 +163,9 @@ func TestAHandoverWaitsForTheEndOfTheOnlyCredentialThatAQuotaAllows(t *testing.T
 		if took := time.Since(start); took < 10*time.Minute-2*time.Second || took > 10*time.Minute+3*time.Second {
 			t.Errorf("the second credential came after %v, want the end of the first, at 10m", took)
 		}
-		c.wantLogins(2)
+
+		// The second token has waited for more than two minutes by then, and would cut the credential short too.
+		c.wantLogins(3)
 	})
 }
 

@@ -72,3 +72,26 @@ func TestAnOutageThatEndsAfterTheLoginDoesNotShortenTheNextOverlap(t *testing.T)
 		c.serve(p, 5*time.Hour)
 	})
 }
+
+// The logins fail as they do in an outage, but the cluster serves all other calls.
+func TestLoginsThatStayUnavailableLeaveTheOverlapToTheOldToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5*time.Minute, 4*time.Hour)
+		login, start := c.machine("1h", "6h"), time.Now()
+		onlyFirst := func(ctx context.Context, c *client.Client) (*client.Secret, error) {
+			if time.Since(start) > 0 {
+				return nil, &client.Error{Code: client.Unavailable}
+			}
+			return login(ctx, c)
+		}
+		p := &pool{overlap: 70 * time.Minute}
+		k := c.keep("", client.KeeperConfig{Login: onlyFirst, Handover: p.handOver})
+		defer k.Stop()
+
+		// The attempts are up to half a minute apart.
+		<-k.Changes()
+		if left := 4*time.Hour - time.Since(start); left < p.overlap-time.Minute {
+			t.Errorf("the first credential had %v left when the second came, want the overlap of %v", left, p.overlap)
+		}
+	})
+}
