@@ -93,7 +93,7 @@ func TestServicesOutliveFailuresAndARevocation(t *testing.T) {
 	s.survivor = (leader + 1) % 3
 	other := (leader + 2) % 3
 
-	ttl := pick(time.Minute, 5*time.Minute)
+	ttl := pick(80*time.Second, 5*time.Minute)
 	all := s.startServices("steady", limits{ttl: ttl, leaseMax: day, tokenMax: day})
 	started := time.Now()
 
@@ -102,9 +102,13 @@ func TestServicesOutliveFailuresAndARevocation(t *testing.T) {
 	count(t, "a kill of the leader", all, false)
 
 	// The outage covers the first renewals: those of "run" at two fifths of the TTL, and in the full form the agent's at two thirds.
-	time.Sleep(time.Until(started.Add(pick(ttl/5, ttl/3))))
+	time.Sleep(time.Until(started.Add(pick(0, ttl/3))))
 	s.script("kill", other)
-	time.Sleep(pick(15*time.Second, 2*time.Minute))
+	time.Sleep(pick(0, 2*time.Minute))
+	for _, v := range all {
+		harness.Eventually(t, "a failed renewal of "+v.role, func() bool { return v.keeper != byRun || v.outageNotes() > 0 })
+	}
+	time.Sleep(pick(5*time.Second, 0)) // for further attempts, which must not be reported
 	s.script("start", other)
 	s.script("start", leader)
 
@@ -112,10 +116,8 @@ func TestServicesOutliveFailuresAndARevocation(t *testing.T) {
 	time.Sleep(time.Until(started.Add(ttl + 5*time.Second)))
 	count(t, "no majority", all, false)
 
-	// On a busy machine the services start far apart, and the short outage may fall between two renewals of one.
 	for _, v := range all {
-		notes := strings.Count(v.log(), "keeps trying")
-		if v.keeper == byRun && (notes > 1 || (notes == 0 && *full)) {
+		if notes := v.outageNotes(); v.keeper == byRun && notes != 1 {
 			t.Errorf("%s has reported the outage %d times, want once:\n%s", v.role, notes, v.log())
 		}
 	}

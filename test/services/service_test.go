@@ -205,3 +205,6 @@ func (v *service) log() string {
 	text, _ := os.ReadFile(filepath.Join(v.dir, "log"))
 	return string(text)
 }
+
+// outageNotes returns how often "run" has said that it cannot renew the credential.
+func (v *service) outageNotes() int { return strings.Count(v.log(), "keeps trying") }
