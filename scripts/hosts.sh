@@ -23,6 +23,7 @@ net=${HOSTS_NET:-leasehold-hosts}
 subnet=10.63.0
 suite=bookworm
 packages=systemd,systemd-sysv,dbus,openssh-server,logrotate,ca-certificates,dnsmasq-base,age,curl,jq,procps,iproute2,postgresql
+packages+=,gunicorn,python3-sqlalchemy,python3-psycopg2
 
 # These units would touch this machine's kernel or devices, or need a network. PostgreSQL is started on one host only.
 masked=(systemd-udevd systemd-sysctl systemd-modules-load systemd-binfmt systemd-pstore console-getty getty.target

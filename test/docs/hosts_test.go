@@ -35,6 +35,7 @@ func TestTheProceduresOnHosts(t *testing.T) {
 		{"move to a key source", d.moveToKMS},
 		{"replace a machine", d.replaceMachine},
 		{"remove a machine that runs", d.removeMachine},
+		{"restore a snapshot", d.restore},
 		{"lose the majority", d.loseMajority},
 		{"lose the site", d.loseSite},
 	} {
@@ -58,6 +59,7 @@ type deployment struct {
 const (
 	deployPage   = "operate/deploy.md"
 	upgradePage  = "operate/upgrade.md"
+	backupPage   = "operate/backup.md"
 	membersPage  = "operate/members.md"
 	majorityPage = "operate/lost-majority.md"
 	sitePage     = "operate/site-loss.md"
@@ -235,6 +237,18 @@ func (d *deployment) removeMachine() {
 	d.on("n4", "systemctl show -p StatusText leasehold | grep 'was removed from the cluster'")
 	d.each("remove", "n4")
 	d.sh("rm -r cluster/n4")
+}
+
+// restore goes back to a snapshot from before a token was revoked and a login was leased.
+func (d *deployment) restore() {
+	d.sh("leasehold token create -policy=default -field=token >leaked")
+	d.follow(backupPage, "snapshot save backup.snap")
+	d.sh(`leasehold token revoke "$(<leaked)"; lease newer`)
+
+	d.follow(backupPage, "snapshot restore backup.snap")
+	d.sh(`logs_in newer; ! VAULT_TOKEN=$(<leaked) leasehold token lookup`)
+
+	d.sh("leasehold operator raft snapshot release; eventually dropped newer")
 }
 
 // loseMajority recovers with n1 alone, and then adds two machines. One of them reuses a lost ID.

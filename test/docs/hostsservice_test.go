@@ -55,3 +55,53 @@ cp /share/shop.service /etc/systemd/system
 	d.on("ops", `systemctl stop shop; test "$(systemctl show --value -p Result shop)" = success`)
 	d.sh(`jq -n --arg name "$(tail -n 1 /var/lib/shop/users)" '{data: {username: $name}}' >service.json; dropped service`)
 }
+
+// shopSettings are what the service of package services needs besides the guide's unit, which names it.
+const shopSettings = `mkdir /etc/systemd/system/shop.service.d
+printf '[Service]\nEnvironment=POOL_LIFETIME=5\n' >/etc/systemd/system/shop.service.d/pool.conf
+printf '[Socket]\nListenStream=127.0.0.1:8080\n' >/etc/systemd/system/shop.socket
+`
+
+// TestTheUnitOfTheServicesGuide runs gunicorn under a real systemd, on the socket of a socket unit, through a rotation, a kill and a stop.
+// It is not parallel, for the same reason as the test above.
+func TestTheUnitOfTheServicesGuide(t *testing.T) {
+	d := &deployment{hosts: newHosts(t), members: threeNodes}
+	d.deploy()
+	d.connectPostgreSQL()
+	share := func(name, text string) { check(t, os.WriteFile(filepath.Join(d.share, name), []byte(text), 0o644)) }
+
+	share("group.sql", "CREATE TABLE orders (id serial);\n"+step{page: servicesPage, block: "CREATE ROLE app_writer"}.find(t).text)
+	d.on("db", "runuser -u postgres -- psql -v ON_ERROR_STOP=1 -f /share/group.sql app")
+	d.follow(servicesPage, "allowed=$(", "default_ttl=1h max_ttl=24h", "default_ttl=20s max_ttl=1m")
+	d.follow("use/approle.md", "auth enable", "token_policies=shop", "token_policies=shop-writer")
+	d.follow("use/approle.md", "role-id > role-id")
+	d.follow(servicesPage, "cat > pg_service.template", "verify-full", "require")
+
+	// The operator's machine has this release, and stands in for the service's.
+	share("shop.service", fillIn(t, step{page: servicesPage, block: "[Service]"}.find(t).text,
+		[]string{"leasehold.example.com", "n1.example.com"}))
+	share("shop.py", read(t, "test/services/testdata/shop.py"))
+	d.sh(`cp "$VAULT_CACERT" shop-ca.pem`)
+	d.on("ops", `useradd --system shop
+install -d -o shop /etc/shop
+install -o shop -m 0400 /home/sre/{role-id,secret-id,pg_service.template} /etc/shop
+install -o shop /home/sre/shop-ca.pem /etc/shop/ca.pem
+install -D -m 0644 /share/shop.py /opt/shop/shop.py
+cp /share/shop.service /etc/systemd/system
+`+shopSettings+"systemctl start shop.socket")
+
+	// Each response names the database user. No request may fail until that has changed twice.
+	const ask = "curl -fsS 127.0.0.1:8080"
+	d.sh(`until (($(sort -u users | wc -l) == 3)); do %s >>users; echo >>users; sleep 0.2; done`, ask)
+	d.on("ops", `test "$(systemctl show --value -p NRestarts shop)" = 0
+test "$(stat -c '%U %a' /run/shop/pg_service.conf)" = 'shop 600'`)
+
+	// After a kill, the socket holds a request until the service is back.
+	d.on("ops", "systemctl kill --kill-whom=main --signal=KILL shop")
+	d.sh(`eventually eval 'test "$(systemctl show --value -p NRestarts shop)" = 1'
+jq -n --arg name "$(%s)" '{data: {username: $name}}' >service.json; grep v-approle service.json`, ask)
+
+	// A stop is no failure, and leaves no user behind.
+	d.on("ops", `systemctl stop shop.socket shop; test "$(systemctl show --value -p Result shop)" = success`)
+	d.sh("dropped service")
+}

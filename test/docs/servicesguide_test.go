@@ -11,7 +11,7 @@ import (
 
 const servicesPage = "use/services.md"
 
-// The unit's own command runs the service, without systemd. Package services has the services under load.
+// The unit's own command runs the service. TestTheUnitOfTheServicesGuide has it under systemd, and package services under load.
 func TestServicesGuide(t *testing.T) {
 	t.Parallel()
 	sh, postgres := postgresShell(t)
