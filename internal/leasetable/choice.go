@@ -2,9 +2,7 @@ package leasetable
 
 import (
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/leasehold/leasehold/client"
 )
@@ -83,33 +81,35 @@ func (c Choice) Pick(l *client.FoundLease) (picked client.FoundLease) {
 // AppendRow appends the cells of a lease to row.
 func (c Choice) AppendRow(row []string, l *client.FoundLease) []string {
 	for _, f := range c.fields {
-		row = append(row, plainCells(f.cell(l)))
+		row = append(row, plainCell(f.cell(l)))
 	}
 	return row
 }
 
-// plainCells is plainCell for each part of a text between semicolons, at which the spreadsheets of many countries split a row.
-func plainCells(text string) string {
-	if !strings.Contains(text, ";") {
-		return plainCell(text)
-	}
-
-	parts := strings.Split(text, ";")
-	for i, part := range parts {
-		parts[i] = plainCell(part)
-	}
-	return strings.Join(parts, ";")
-}
-
-// plainCell returns text so that a spreadsheet does not run it as a formula: if it begins like one, an apostrophe is put before it.
-// Negative whole numbers stay as they are.
+// plainCell returns text so that a spreadsheet runs no part of it as a formula: an apostrophe is put before each part that begins like one.
+// A reader that splits rows at another separator than the comma does not see the quotes around the text. For such a reader, a cell begins
+// after each of its separators and line breaks, and it may drop quotes and spaces there. Negative whole numbers stay as they are.
 func plainCell(text string) string {
-	first, _ := utf8.DecodeRuneInString(text)
-	if text == "" || !strings.ContainsRune("=+-@\t\r\n＝＋－＠", first) {
+	if digits, isNegative := strings.CutPrefix(text, "-"); isNegative && digits != "" && strings.Trim(digits, "0123456789") == "" {
 		return text
 	}
-	if _, err := strconv.ParseInt(text, 10, 64); err == nil && text[0] == '-' {
-		return text
+
+	var escaped strings.Builder
+	copied, beginsCell := 0, true
+	for i, r := range text {
+		switch r {
+		case ';', '\t', '|', '\r', '\n':
+			beginsCell = true
+		case ' ', '"':
+		case '=', '+', '-', '@', '＝', '＋', '－', '＠':
+			if beginsCell {
+				escaped.WriteString(text[copied:i] + "'")
+				copied = i
+			}
+			beginsCell = false
+		default:
+			beginsCell = false
+		}
 	}
-	return "'" + text
+	return escaped.String() + text[copied:]
 }
