@@ -130,6 +130,7 @@ type LeaseLookup struct {
 	Status        string            `json:"status"` // StatusActive, StatusRevoking or StatusIrrevocable
 	NamespacePath string            `json:"namespace_path,omitempty"`
 	Role          string            `json:"role,omitempty"`
+	Username      string            `json:"username,omitempty"` // the name of its credential at the target
 	Labels        map[string]string `json:"labels,omitempty"`
 	Requester     *Requester        `json:"requester,omitempty"`
 	Data          map[string]any    `json:"data,omitempty"` // only for the owner, and only if it was stored
@@ -173,6 +174,7 @@ type LeaseCount struct {
 	LeaseCount int            `json:"lease_count"`
 	TotalCount int            `json:"total_count"`
 	Counts     map[string]int `json:"counts"`
+	Scope
 }
 
 // IrrevocableList lists leases that could not be revoked, by expiry, then by ID. LeaseCount is the number of listed
@@ -185,6 +187,7 @@ type IrrevocableList struct {
 
 	// Mounts has the listed mounts that are frozen or whose targets do not respond, by accessor.
 	Mounts map[string]MountHealth `json:"mounts,omitempty"`
+	Scope
 }
 
 // MountHealth says why the leased secrets of a mount cannot be destroyed at the moment.

@@ -213,7 +213,7 @@ func TestAPolicyDeniesEverySpellingOfALoginAbove(t *testing.T) {
 	})
 }
 
-func TestT29_TheIrrevocableListNamesNoHiddenNamespaceAsThatOfALogin(t *testing.T) {
+func TestT29_IrrevocableLeasesAreListedAndCountedOnlyWhereTheTokenMayAsk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRigForAlex(t, feature.Current)
 		want(t, "one attempt", r.root("POST", "team/sys/mounts/db/tune", `{"revoke_attempts":1}`), 204)
@@ -222,19 +222,58 @@ func TestT29_TheIrrevocableListNamesNoHiddenNamespaceAsThatOfALogin(t *testing.T
 		r.root("PUT", "team/sys/leases/revoke/"+id, "")
 		r.Settle()
 
-		const list, home = "sys/leases?type=irrevocable&include_child_namespaces=true", `"auth_namespace":"team/"`
-		if got := r.root("GET", list, ""); !strings.Contains(got.text, home) {
-			t.Errorf("a root token: got %s, want it with %s", got.text, home)
+		const here = `path "sys/leases*" { capabilities = ["read", "sudo"] }` + "\n"
+		const below = here + `path "+/sys/leases*" { capabilities = ["read", "sudo"] }` + "\n"
+		for name, tt := range map[string]struct {
+			rules  string
+			covers bool
+		}{
+			"allowed": {below, true},
+			"no-rule": {here, false},
+			"denied":  {below + `path "team/*" { capabilities = ["deny"] }`, false},
+		} {
+			token := r.policyToken(name, tt.rules)
+			for _, path := range []string{"sys/leases", "sys/leases/count"} {
+				got := r.call("GET", path+"?type=irrevocable"+withChildren, token, "")
+				want(t, name+": "+path, got, 200)
+
+				if counted := fmt.Sprint(got.data()["total_count"]) == "1"; counted != tt.covers {
+					t.Errorf("%s: %s: got %s, want the lease to be counted: %t", name, path, got.text, tt.covers)
+				}
+				if told := got.data()["namespaces_left_out"] == true && strings.Contains(got.text, client.SomeLeftOut); told == tt.covers {
+					t.Errorf("%s: %s: got %s, want a field and a warning only if the namespace is left out", name, path, got.text)
+				}
+
+				isListed := tt.covers && path == "sys/leases"
+				for _, text := range []string{id, `"namespace":"team/"`, `"auth_namespace":"team/"`} {
+					if strings.Contains(got.text, text) != isListed {
+						t.Errorf("%s: %s: got %s, want it with %s: %t", name, path, got.text, text, isListed)
+					}
+				}
+			}
+		}
+	})
+}
+
+func TestANameWithCapitalsFindsTheLeasesOfItsLoginInTheNamespacesBelow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigForAlex(t, feature.Current)
+		id := r.issue("team/db/creds/app", r.logInAlex(""), "")
+		find := func(path string) {
+			t.Helper()
+			if got := r.root("GET", path, ""); !strings.Contains(got.text, id) {
+				t.Errorf("%s: got %d %s, want the lease", path, got.status, got.text)
+			}
 		}
 
-		monitor := r.policyToken("monitor", `path "sys/leases" { capabilities = ["read", "sudo"] }`)
-		got := r.call("GET", list, monitor, "")
-		if !strings.Contains(got.text, id) {
-			t.Fatalf("a monitor: got %d %s, want the lease", got.status, got.text)
-		}
-		if strings.Contains(got.text, "team/") {
-			t.Errorf("a monitor: got %s, want it without the namespace", got.text)
-		}
+		const name = "?display_name=userpass-Alex"
+		find("sys/leases/search" + name + withChildren)
+		find("team/sys/leases/search" + name)
+
+		want(t, "the revocation", r.root("POST", "team/sys/leases/revoke-search"+name, `{"mount":"db"}`), 202)
+		r.Settle()
+		find("sys/leases/history" + name + withChildren)
+		find("team/sys/leases/history" + name)
 	})
 }
 

@@ -1,8 +1,6 @@
 package lessor
 
 import (
-	"strings"
-
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -23,17 +21,16 @@ type IrrevocableLease struct {
 // irrevocableStep is how many leases Irrevocable looks at under one lock.
 const irrevocableStep = 2000
 
-// Irrevocable returns the first limit (zero for all) irrevocable leases of a namespace, sorted by expiry and then by ID,
-// and their total number. With children it includes the namespaces below. It reads the state in steps, so it is not one point in time.
-func (l *Lessor) Irrevocable(ns string, children bool, limit int) (list []IrrevocableLease, total int) {
+// Irrevocable returns the first limit (zero for all) irrevocable leases of the namespaces with these IDs, sorted by expiry and then by
+// ID, and their total number. It reads the state in steps, so it is not one point in time.
+func (l *Lessor) Irrevocable(namespaces []string, limit int) (list []IrrevocableLease, total int) {
 	// The zero lease sorts before all others, so the walk begins at the first.
-	w := &irrevocableWalk{next: &lease.Lease{}}
-	l.replica.Read(func(v *fsm.View) {
-		var all bool
-		w.namespaces, all = scope(v, ns, children)
-		total, _ = countIrrevocable(v, w.namespaces, all)
-	})
+	w := &irrevocableWalk{next: &lease.Lease{}, namespaces: make(map[string]bool, len(namespaces))}
+	for _, ns := range namespaces {
+		w.namespaces[ns] = true
+	}
 
+	total, _ = l.CountIrrevocable(namespaces)
 	w.want = total
 	if limit > 0 {
 		w.want = min(total, limit)
@@ -90,37 +87,16 @@ func (w *irrevocableWalk) step(v *fsm.View) {
 	})
 }
 
-// CountIrrevocable returns the number of irrevocable leases of a namespace, in total and by the accessor of their mount.
-func (l *Lessor) CountIrrevocable(ns string, children bool) (total int, byAccessor map[string]int) {
-	l.replica.Read(func(v *fsm.View) {
-		in, all := scope(v, ns, children)
-		total, byAccessor = countIrrevocable(v, in, all)
-	})
+// CountIrrevocable returns the number of irrevocable leases of the namespaces with these IDs, in total and by the accessor of their mount.
+func (l *Lessor) CountIrrevocable(namespaces []string) (total int, byAccessor map[string]int) {
+	l.replica.Read(func(v *fsm.View) { total, byAccessor = countIrrevocable(v, namespaces) })
 	return total, byAccessor
 }
 
-// scope returns the set of the IDs of ns and, with children, of the namespaces below it. all reports whether these are all that exist.
-func scope(v *fsm.View, ns string, children bool) (in map[string]bool, all bool) {
-	in = map[string]bool{ns: true}
-	root := v.Namespace(ns)
-	others := v.Namespaces()
-	if root == nil || !children {
-		return in, ns == "" && len(others) == 0
-	}
-
-	for _, n := range others {
-		if strings.HasPrefix(n.Path, root.Path) {
-			in[n.ID] = true
-		}
-	}
-	return in, ns == ""
-}
-
-// countIrrevocable returns the number of irrevocable leases in the namespaces that scope has selected, in total and by the accessor of
-// their mount. It reads counters, so its cost depends on the number of mounts, not on the number of leases.
-func countIrrevocable(v *fsm.View, in map[string]bool, all bool) (int, map[string]int) {
+// countIrrevocable reads counters, so its cost depends on the number of mounts, not on the number of leases.
+func countIrrevocable(v *fsm.View, namespaces []string) (int, map[string]int) {
 	total, counts := 0, make(map[string]int)
-	for ns := range in {
+	for _, ns := range namespaces {
 		for _, m := range v.Mounts(ns) {
 			if n := v.MountCounts(m.ID).Of(lease.Irrevocable); n > 0 {
 				counts[m.Accessor] = n
@@ -130,8 +106,8 @@ func countIrrevocable(v *fsm.View, in map[string]bool, all bool) (int, map[strin
 	}
 
 	// The remaining irrevocable leases belong to no mount. The counters do not tell their namespace, so they count only if all are
-	// selected.
-	if all {
+	// selected, with the root namespace.
+	if len(namespaces) > len(v.Namespaces()) {
 		if rest := v.Counts().Of(lease.Irrevocable) - total; rest > 0 {
 			counts[NoAccessor] = rest
 			total += rest

@@ -16,7 +16,7 @@ import (
 // first leases.
 func TestIrrevocableCountAndList(t *testing.T) {
 	w := lessortest.New(t)
-	total, counts := w.Lessor.CountIrrevocable("", false)
+	total, counts := w.Lessor.CountIrrevocable([]string{""})
 	if total != 0 {
 		t.Errorf("none: total of the count = %d, want 0", total)
 	}
@@ -24,7 +24,7 @@ func TestIrrevocableCountAndList(t *testing.T) {
 		t.Errorf("none: counts = %#v, want an empty map that is not nil", counts)
 	}
 
-	list, total := w.Lessor.Irrevocable("", false, 0)
+	list, total := w.Lessor.Irrevocable([]string{""}, 0)
 	if len(list) != 0 {
 		t.Errorf("none: list = %v, want it empty", list)
 	}
@@ -52,18 +52,18 @@ func TestIrrevocableCountAndList(t *testing.T) {
 	}
 	makeIrrevocableIn(t, w, "n1", below)
 
-	check := func(ns string, children bool, want map[string]int, ids ...string) {
+	check := func(ns []string, want map[string]int, ids ...string) {
 		t.Helper()
-		total, counts := w.Lessor.CountIrrevocable(ns, children)
+		total, counts := w.Lessor.CountIrrevocable(ns)
 		if total != len(ids) {
-			t.Errorf("count in %q (%v): total = %d, want %d", ns, children, total, len(ids))
+			t.Errorf("count in %q: total = %d, want %d", ns, total, len(ids))
 		}
 		if !maps.Equal(counts, want) {
-			t.Errorf("count in %q (%v): counts = %v, want %v", ns, children, counts, want)
+			t.Errorf("count in %q: counts = %v, want %v", ns, counts, want)
 		}
 
 		for limit := range len(ids) + 2 {
-			list, total := w.Lessor.Irrevocable(ns, children, limit)
+			list, total := w.Lessor.Irrevocable(ns, limit)
 			n := min(limit, len(ids))
 			if limit == 0 {
 				n = len(ids)
@@ -90,8 +90,8 @@ func TestIrrevocableCountAndList(t *testing.T) {
 			}
 		}
 	}
-	check("", false, map[string]int{a.Accessor: 2, b.Accessor: 1}, early, mid, late)
-	check("", true, map[string]int{a.Accessor: 2, b.Accessor: 1, inNS.Accessor: 1}, below, early, mid, late)
-	check("n1", true, map[string]int{inNS.Accessor: 1}, below)
-	check("n2", true, map[string]int{})
+	check([]string{""}, map[string]int{a.Accessor: 2, b.Accessor: 1}, early, mid, late)
+	check([]string{"", "n1"}, map[string]int{a.Accessor: 2, b.Accessor: 1, inNS.Accessor: 1}, below, early, mid, late)
+	check([]string{"n1"}, map[string]int{inNS.Accessor: 1}, below)
+	check([]string{"n2"}, map[string]int{})
 }

@@ -59,7 +59,7 @@ func TestListsThatAreReadInStepsAreComplete(t *testing.T) {
 	w.Clock.Advance(time.Hour + time.Second)
 	w.Settle()
 
-	list, total := w.Lessor.Irrevocable("", false, 0)
+	list, total := w.Lessor.Irrevocable([]string{""}, 0)
 	var irrevocable []string
 	for _, le := range list {
 		irrevocable = append(irrevocable, le.LeaseID)

@@ -23,36 +23,47 @@ var (
 	irrevocableQuery = []string{"type string", "limit string", "include_child_namespaces boolean"}
 )
 
-// readIrrevocableType checks the parameter type, and returns whether child namespaces are included. Only irrevocable leases can be counted
-// and listed by type; any other type gets route.ErrNoData.
-func readIrrevocableType(in *field.Reader) (children bool, err error) {
+// irrevocableScope checks the parameter type, and returns the namespaces that the call covers. Only irrevocable leases can be counted and
+// listed by type; any other type gets route.ErrNoData.
+func irrevocableScope(c route.Call) (*route.Scope, error) {
+	in := c.Reader()
 	kind := in.String("type")
-	children = in.Bool("include_child_namespaces", false)
+	children := in.Bool("include_child_namespaces", false)
 	if err := in.Err(); err != nil {
-		return false, err
+		return nil, err
 	}
 
-	if !strings.EqualFold(kind, client.StatusIrrevocable) {
-		return false, route.ErrNoData
+	switch {
+	case !strings.EqualFold(kind, client.StatusIrrevocable):
+		return nil, route.ErrNoData
+	case children:
+		return c.Scope(nil)
 	}
-	return children, nil
+
+	// c.Scope would advise -all-namespaces, which no command for these routes has.
+	return &route.Scope{Namespaces: []*fsm.Namespace{{ID: c.Namespace().ID}}}, nil
+}
+
+// warnIfLeftOut returns a warning if a scope lacks namespaces. Vault's clients show neither the field nor the header that say so.
+func warnIfLeftOut(covered *route.Scope) []string {
+	if !covered.NamespacesLeftOut {
+		return nil
+	}
+	return []string{client.SomeLeftOut + ": the token may not make this call there"}
 }
 
 // countLeases serves sys/leases/count.
 func (h *leaseHandlers) countLeases(c route.Call) (route.Response, error) {
-	children, err := readIrrevocableType(c.Reader())
+	covered, err := irrevocableScope(c)
 	if err != nil {
 		return route.Response{}, err
 	}
 
-	total, counts := h.lessor.CountIrrevocable(c.Namespace().ID, children)
-	c.TellNoneFound(total == 0 && !children)
+	total, counts := h.lessor.CountIrrevocable(covered.IDs())
+	c.TellNoneFound(total == 0)
 
-	// The counts are encoded as an empty object, not as null.
-	if counts == nil {
-		counts = map[string]int{}
-	}
-	return route.Response{Data: client.LeaseCount{LeaseCount: total, TotalCount: total, Counts: counts}, MountType: route.SystemType}, nil
+	count := client.LeaseCount{LeaseCount: total, TotalCount: total, Counts: counts, Scope: covered.Scope}
+	return route.Response{Data: count, Warnings: warnIfLeftOut(covered), MountType: route.SystemType}, nil
 }
 
 // defaultIrrevocable is the default limit for a list of irrevocable leases.
@@ -69,25 +80,22 @@ func (h *leaseHandlers) listIrrevocable(c route.Call) (route.Response, error) {
 	if err != nil {
 		return route.Response{}, err
 	}
-	children, err := readIrrevocableType(c.Reader())
+	covered, err := irrevocableScope(c)
 	if err != nil {
 		return route.Response{}, err
 	}
 
-	found, total := h.lessor.Irrevocable(c.Namespace().ID, children, limit)
-	c.TellNoneFound(total == 0 && !children)
+	found, total := h.lessor.Irrevocable(covered.IDs(), limit)
+	c.TellNoneFound(total == 0)
 
-	page := client.IrrevocableList{LeaseCount: len(found), TotalCount: total, Leases: make([]client.IrrevocableLease, 0, len(found))}
+	page := client.IrrevocableList{
+		LeaseCount: len(found), TotalCount: total, Leases: make([]client.IrrevocableLease, 0, len(found)), Scope: covered.Scope,
+	}
 	paths := make(map[string]string)
 	for _, l := range found {
 		// The path takes a read of the state and a check of the policies, so it is looked up once for each namespace.
 		if _, known := paths[l.Namespace]; !known {
 			paths[l.Namespace] = c.ShownNamespace(l.Namespace)
-		}
-
-		// The namespace of the login is often that of the lease, which the caller may not learn (T29).
-		if isHidden := l.Namespace != c.Namespace().ID && paths[l.Namespace] == ""; isHidden {
-			l.From.LoginNamespace = ""
 		}
 
 		page.Leases = append(page.Leases, client.IrrevocableLease{
@@ -97,7 +105,7 @@ func (h *leaseHandlers) listIrrevocable(c route.Call) (route.Response, error) {
 	}
 	page.Mounts = h.mountHealth(c, found)
 
-	var warnings []string
+	warnings := warnIfLeftOut(covered)
 	if len(found) < total {
 		warnings = append(warnings, fmt.Sprintf(listCut, len(found), total))
 	}
