@@ -91,3 +91,11 @@ func TestANameSelectsNothingToRevoke(t *testing.T) {
 		}
 	})
 }
+
+func TestALookupNamesTheUser(t *testing.T) {
+	withUser(t, func(t *testing.T, f *failover, id, name string) {
+		if got := f.must("POST", "team/sys/leases/lookup", `{"lease_id":"`+id+`"}`); got.data()["username"] != name {
+			t.Errorf("got %s, want the username %s", got.text, name)
+		}
+	})
+}

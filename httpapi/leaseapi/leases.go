@@ -320,7 +320,7 @@ func describeLease(f *lessor.LookupResult, now lease.Time) *client.LeaseLookup {
 		NamespacePath: f.NamespacePath, Role: l.Role, Labels: l.Labels(), Requester: describe.Requester(f.From),
 		MaxExpireTime: describe.Time(f.Bound.End), LimitedBy: string(f.Bound.Limit), TokenMaxExpireTime: describe.Time(f.TokenBound),
 	}
-	look.LastRenewalTime = look.LastRenewal
+	look.LastRenewalTime, look.Username = look.LastRenewal, l.ExternalName()
 
 	if f.TokenEnd != 0 {
 		look.TokenExpireTime, look.TokenTTL = describe.Time(f.TokenEnd), int64(f.TokenEnd.Sub(now)/time.Second)
