@@ -51,9 +51,9 @@ func (k *Keeper) lookUpLife(ctx context.Context, h *held) (time.Duration, error)
 		return r.ttl, nil
 	}
 
-	// If the last credential was refused its renewals before its limit, this one will be too.
+	// A look-up does not show that no rule allows the renewals, but the last credential does.
 	last := k.credential.state()
-	if !last.renewable && last.latest().life < last.limit.life {
+	if last.lifeOfNext() < last.limit.life {
 		return r.ttl, nil
 	}
 

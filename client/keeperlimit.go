@@ -54,3 +54,12 @@ func (s leaseState) latest() limit {
 	}
 	return s.limit
 }
+
+// lifeOfNext returns how long another lease like this one can live. If this one was refused its first renewal, that is only its TTL.
+func (s leaseState) lifeOfNext() time.Duration {
+	wasRenewed := s.limit.end.Sub(s.sent) < s.limit.life-rounding
+	if !s.renewable && !wasRenewed {
+		return s.ttl
+	}
+	return s.limit.life
+}

@@ -64,7 +64,7 @@ func (k *Keeper) wantsLogin() bool {
 
 	// The next credential and the current token are taken to live as long as the last credential and its token.
 	s := k.credential.state()
-	life, tokenLife := s.latest().life, s.limit.tokenEnd.Sub(k.credential.token.loggedIn)
+	life, tokenLife := s.lifeOfNext(), s.limit.tokenEnd.Sub(k.credential.token.loggedIn)
 	return !s.limit.tokenEnd.IsZero() && age > max(tokenLife-life, life/youngTokenDivisor)
 }
 
@@ -91,9 +91,6 @@ func (k *Keeper) loginBeforeFetch(ctx context.Context) error {
 
 // fallsBack reports whether the current token should fetch the next credential, after a login has failed with err.
 func (k *Keeper) fallsBack(err error) bool {
-	s := k.credential.state()
-	mayBeOutage := CodeOf(err) == Unavailable || CodeOf(err) == Uncertain
-
 	switch {
 	case !k.token.alive(), k.tokenUsedUp():
 		return false
@@ -101,12 +98,20 @@ func (k *Keeper) fallsBack(err error) bool {
 		return true
 
 	// After an outage a login works too, so it is tried again for as long as that leaves the overlap.
-	case mayBeOutage && !s.final() && clockUntil(s.latest().end) > k.credential.overlap:
+	case (CodeOf(err) == Unavailable || CodeOf(err) == Uncertain) && k.hasReserve():
 		return false
 	}
 
 	// If only the token is due, another credential of it would gain nothing.
+	s := k.credential.state()
 	return k.untilDue(s, false) <= 0 || (k.config.Handover != nil && k.untilReplacedEarly(s) <= 0)
+}
+
+// hasReserve reports whether the replacement can wait for another attempt, and still leave the overlap. Only a Handover plans for that.
+func (k *Keeper) hasReserve() bool {
+	s := k.credential.state()
+	needed := k.credential.overlap + s.fetchTime(k.loginTook+k.fetchTook)
+	return k.config.Handover != nil && s.err == nil && !s.stuck && clockUntil(s.latest().end) > needed
 }
 
 // cutShortByToken reports whether the old token leaves a new credential too little time to be worth a change.
