@@ -105,13 +105,21 @@ func countIrrevocable(v *fsm.View, namespaces []string) (int, map[string]int) {
 		}
 	}
 
-	// The remaining irrevocable leases belong to no mount. The counters do not tell their namespace, so they count only if all are
-	// selected, with the root namespace.
-	if len(namespaces) > len(v.Namespaces()) {
-		if rest := v.Counts().Of(lease.Irrevocable) - total; rest > 0 {
-			counts[NoAccessor] = rest
-			total += rest
-		}
+	// Some irrevocable leases may belong to no mount. The counters do not tell their namespace, so they count only if all are selected.
+	if rest := v.Counts().Of(lease.Irrevocable) - total; rest > 0 && areAll(v, namespaces) {
+		counts[NoAccessor] = rest
+		total += rest
 	}
 	return total, counts
+}
+
+// areAll reports whether some different IDs include those of all namespaces. Others may be of namespaces that have been deleted.
+func areAll(v *fsm.View, namespaces []string) bool {
+	existing := 0
+	for _, id := range namespaces {
+		if id == "" || v.Namespace(id) != nil {
+			existing++
+		}
+	}
+	return existing == 1+len(v.Namespaces())
 }
