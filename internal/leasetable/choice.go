@@ -80,20 +80,27 @@ func (c Choice) Pick(l *client.FoundLease) (picked client.FoundLease) {
 
 // AppendRow appends the cells of a lease to row.
 func (c Choice) AppendRow(row []string, l *client.FoundLease) []string {
-	for _, f := range c.fields {
-		row = append(row, plainCell(f.cell(l)))
+	for i, f := range c.fields {
+		// A reader with another separator takes the next columns for the rest of the first cell, which is then no number.
+		cell := f.cell(l)
+		if beginsMore := i == 0 && len(c.fields) > 1; beginsMore || !isNegativeNumber(cell) {
+			cell = plainCell(cell)
+		}
+		row = append(row, cell)
 	}
 	return row
 }
 
+// isNegativeNumber reports whether a text is a minus sign with digits.
+func isNegativeNumber(text string) bool {
+	digits, hasSign := strings.CutPrefix(text, "-")
+	return hasSign && digits != "" && strings.Trim(digits, "0123456789") == ""
+}
+
 // plainCell returns text so that a spreadsheet runs no part of it as a formula: an apostrophe is put before each part that begins like one.
 // A reader that splits rows at another separator than the comma does not see the quotes around the text. For such a reader, a cell begins
-// after each of its separators and line breaks, and it may drop quotes and spaces there. Negative whole numbers stay as they are.
+// after each of its separators and line breaks, and it may drop quotes and spaces there.
 func plainCell(text string) string {
-	if digits, isNegative := strings.CutPrefix(text, "-"); isNegative && digits != "" && strings.Trim(digits, "0123456789") == "" {
-		return text
-	}
-
 	var escaped strings.Builder
 	copied, beginsCell := 0, true
 	for i, r := range text {
