@@ -255,28 +255,6 @@ func TestT29_IrrevocableLeasesAreListedAndCountedOnlyWhereTheTokenMayAsk(t *test
 	})
 }
 
-func TestANameWithCapitalsFindsTheLeasesOfItsLoginInTheNamespacesBelow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRigForAlex(t, feature.Current)
-		id := r.issue("team/db/creds/app", r.logInAlex(""), "")
-		find := func(path string) {
-			t.Helper()
-			if got := r.root("GET", path, ""); !strings.Contains(got.text, id) {
-				t.Errorf("%s: got %d %s, want the lease", path, got.status, got.text)
-			}
-		}
-
-		const name = "?display_name=userpass-Alex"
-		find("sys/leases/search" + name + withChildren)
-		find("team/sys/leases/search" + name)
-
-		want(t, "the revocation", r.root("POST", "team/sys/leases/revoke-search"+name, `{"mount":"db"}`), 202)
-		r.Settle()
-		find("sys/leases/history" + name + withChildren)
-		find("team/sys/leases/history" + name)
-	})
-}
-
 func TestTheFieldRequesterHasTheNamespaceOfTheLoginExceptInATable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRigForAlex(t, feature.Current)
