@@ -267,6 +267,30 @@ func BenchmarkRestoreOfAMillion(b *testing.B) {
 	}
 }
 
+// BenchmarkARestoreThatKeepsLeases measures the entry that commits the restore of a snapshot that lacks all leases, and of one that has them.
+func BenchmarkARestoreThatKeepsLeases(b *testing.B) {
+	for _, leases := range []int{million / 10, million} {
+		for _, age := range []string{"newer", "older"} {
+			b.Run(fmt.Sprintf("%d-%s", leases, age), func(b *testing.B) {
+				for range b.N {
+					b.StopTimer()
+					w := newWorld(b)
+					w.must(&command.SetFeatureLevel{Level: feature.Current}, &command.Identify{ClusterId: "c1"})
+					snapshot := snapshotOf(b, w.s)
+					fill(w, leases)
+					if age == "older" {
+						snapshot = snapshotOf(b, w.s)
+					}
+					commit := w.stageKeeping(snapshot, "r1")
+
+					b.StartTimer()
+					w.must(commit)
+				}
+			})
+		}
+	}
+}
+
 // BenchmarkStatsAmongAMillion: the counts of all leases, and of half a million leases in 25 children. In the last case, three
 // jobs are still marking and cover all of those leases, some of them twice. This benchmark is the last one, since the jobs stay.
 func BenchmarkStatsAmongAMillion(b *testing.B) {
