@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -317,40 +318,37 @@ func TestARoleIsDeletedWhileItIsUsed(t *testing.T) {
 
 // Requests stop waiting for a lock when their context ends, and the number of waiting requests is limited.
 func TestTurnsAreWaitedForWithinBounds(t *testing.T) {
-	r := newRig(t)
-	roleID := r.role("ci", nil)
-	id, _ := r.secret("ci", params{"num_uses": 10_000})
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		roleID := r.role("ci", nil)
+		id, _ := r.secret("ci", params{"num_uses": 10_000})
 
-	gate := &gatedStore{Store: r.store, reached: make(chan struct{}), open: make(chan struct{})}
-	r.use = gate
-	var logins sync.WaitGroup
-	logins.Go(func() { r.loginWorks(roleID, id, true) })
-	<-gate.reached
-
-	over, cancel := context.WithCancel(context.Background())
-	cancel()
-	late := func() error {
-		_, err := r.method.Login(over, r.request(write, "login", params{"role_id": roleID, "secret_id": id}))
-		return err
-	}
-	checkError(t, late(), lease.Unavailable, "the request was canceled while it waited for others on the same resource")
-
-	for range 4095 {
+		gate := &gatedStore{Store: r.store, reached: make(chan struct{}), open: make(chan struct{})}
+		r.use = gate
+		var logins sync.WaitGroup
 		logins.Go(func() { r.loginWorks(roleID, id, true) })
-	}
-	const full = "4096 requests are already waiting: try again"
-	var err error
-	for range 10_000 {
-		if err = late(); err.Error() == full {
-			break
-		}
-		time.Sleep(time.Millisecond) // until all of them wait
-	}
-	checkError(t, err, lease.Unavailable, full)
+		<-gate.reached
 
-	close(gate.open)
-	logins.Wait()
-	if got := r.must(write, "role/ci/secret-id/lookup", params{"secret_id": id})["secret_id_num_uses"]; got != 10_000-4096 {
-		t.Errorf("uses left: got %v, want those of the 4096 logins to be gone", got)
-	}
+		over, cancel := context.WithCancel(context.Background())
+		cancel()
+		late := func() error {
+			_, err := r.method.Login(over, r.request(write, "login", params{"role_id": roleID, "secret_id": id}))
+			return err
+		}
+		checkError(t, late(), lease.Unavailable, "the request was canceled while it waited for others on the same resource")
+
+		for range 4095 {
+			logins.Go(func() { r.loginWorks(roleID, id, true) })
+		}
+
+		// Before all of them wait, the late login could take the place of one.
+		synctest.Wait()
+		checkError(t, late(), lease.Unavailable, "4096 requests are already waiting: try again")
+
+		close(gate.open)
+		logins.Wait()
+		if got := r.must(write, "role/ci/secret-id/lookup", params{"secret_id": id})["secret_id_num_uses"]; got != 10_000-4096 {
+			t.Errorf("uses left: got %v, want those of the 4096 logins to be gone", got)
+		}
+	})
 }
