@@ -152,8 +152,6 @@ type Auth struct {
 	RevokesOnDelete bool
 	// ClientCerts means that logins need the client's certificate, so listeners ask for one while such a mount exists.
 	ClientCerts bool
-	// FoldsDisplayNames means that the display names of tokens end in a name as lease.FoldName writes it.
-	FoldsDisplayNames bool
 	// LocksOut means that the method follows the options of a mount that begin with "lockout_".
 	LocksOut bool
 }

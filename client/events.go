@@ -22,8 +22,8 @@ type LeaseFilter struct {
 	Mount       string // the path of the mount that issued the lease
 	Role        string // the role that the lease was issued for
 	Accessor    string // the accessor of the token that requested the lease
-	DisplayName string // the display name of that token
-	Auth        string // the login of that token: the mount ("kubernetes"), or the mount and the role ("kubernetes/builds")
+	DisplayName string // the display name of its holder, or of that token
+	Auth        string // the holder's login, as in Search
 	AuthRole    string // the role of that login
 	Address     string // IP address of the client, or its network ("10.1.0.0/16")
 }

@@ -19,8 +19,13 @@ type RevocationPreview struct {
 	// Each of these lists has the largest groups of leases, the largest first.
 	Mounts []GroupStats `json:"mounts"` // the leases by mount
 	Roles  []GroupStats `json:"roles"`  // the leases by role
-	Owners []GroupStats `json:"owners"` // the leases by their requester's display name
+	Owners []GroupStats `json:"owners"` // the leases by their holder
 	Logins []GroupStats `json:"logins"` // the leases by auth method and role, such as "auth/approle/ci"
+
+	// OrphanLeases are those that end only with Search.IncludeOrphans. If that is set, the other fields count them too. Orphans has their
+	// largest groups, by the display name of their orphan token.
+	OrphanLeases int          `json:"orphan_leases,omitempty"`
+	Orphans      []GroupStats `json:"orphans,omitempty"`
 
 	Oldest   *time.Time `json:"oldest"`   // the earliest time of issue
 	Newest   *time.Time `json:"newest"`   // the latest time of issue

@@ -34,6 +34,8 @@ type LeaseEvent struct {
 	Quota   string `json:"quota,omitempty"` // the name of the quota
 	Path    string `json:"path,omitempty"`  // the path of the static role or connection, for a rotation
 
+	Username string `json:"username,omitempty"` // the name of the credential at its target; only in the history
+
 	Requester  *Requester `json:"requester,omitempty"`
 	IssueTime  *time.Time `json:"issue_time,omitempty"`
 	ExpireTime *time.Time `json:"expire_time,omitempty"`

@@ -8,6 +8,12 @@ type Requester struct {
 	Accessor    string `json:"accessor,omitempty"`     // the accessor of the requester's token
 	DisplayName string `json:"display_name,omitempty"` // the display name of that token
 
+	// Holder is the display name of the person or service that the lease belongs to: that of the login which the token, or the creator of
+	// an orphan, descends from. A token without a login is its own holder.
+	Holder string `json:"holder,omitempty"`
+	// Creator is set if the token is an orphan or descends from one, and so does not end with the holder who has created that.
+	Creator *Creator `json:"creator,omitempty"`
+
 	// Auth is the path of the auth method, such as "auth/kubernetes/", whose login the token descends from, and AuthRole
 	// the role of that login.
 	Auth     string `json:"auth,omitempty"`
@@ -19,20 +25,32 @@ type Requester struct {
 	Address string `json:"address,omitempty"` // IP address of the client
 }
 
+// Creator is the holder who has created an orphan token, or the login that a token had when it became one. The fields are as in Requester.
+type Creator struct {
+	DisplayName   string `json:"display_name,omitempty"`
+	Auth          string `json:"auth,omitempty"`
+	AuthRole      string `json:"auth_role,omitempty"`
+	AuthNamespace string `json:"auth_namespace,omitempty"`
+}
+
 // Search selects the leases that match all fields that are set. An empty field matches every lease.
 type Search struct {
 	Prefix      string `json:"prefix,omitempty"`       // a prefix of the lease IDs, matched by whole segments
 	Mount       string `json:"mount,omitempty"`        // the path or the accessor of the mount that issued the leases
 	Role        string `json:"role,omitempty"`         // the role that issued them
 	Accessor    string `json:"accessor,omitempty"`     // the accessor of the token that requested them
-	DisplayName string `json:"display_name,omitempty"` // the display name of that token
+	DisplayName string `json:"display_name,omitempty"` // the display name of their holder, or of that token
 
-	// Auth is the auth method by which the requester logged in, such as "kubernetes", or method and role, such as
-	// "kubernetes/builds".
+	// Auth is the auth method by which the holder logged in, such as "kubernetes", or method and role, such as "kubernetes/builds". It may
+	// begin with the namespace of the method: "root/auth/kubernetes", "shop/auth/kubernetes/builds".
 	Auth string `json:"auth,omitempty"`
 
 	Address string `json:"address,omitempty"` // IP address of the requester, or a network such as "10.1.0.0/16"
 	Label   string `json:"label,omitempty"`   // "key:value"
+
+	// IncludeOrphans makes a revocation by DisplayName or Auth, and its preview, include the holder's orphan tokens with their leases. A
+	// search lists them in any case.
+	IncludeOrphans bool `json:"include_orphans,omitempty"`
 }
 
 // SearchOptions narrow, order and page the results of a search. A time is written as in RFC 3339, in seconds since 1970,
@@ -110,7 +128,11 @@ type GroupStats struct {
 	Key   string `json:"key"`             // the display name, login, role, mount or label value; "": none is known
 	Mount string `json:"mount,omitempty"` // the mount that has the role, if Key is a role
 
-	// Namespace is where a mount or role of a preview is, relative to the request's namespace. It is "" for that namespace itself,
+	// These tell namesakes apart, and are as in Requester. A display name has both, and a login in statistics has the second.
+	Auth          string `json:"auth,omitempty"`
+	AuthNamespace string `json:"auth_namespace,omitempty"`
+
+	// Namespace is where a mount, role or orphan of a preview is, relative to the request's namespace. It is "" for that namespace itself,
 	// and for one that the caller may not see. In statistics with WithChildNamespaces it is as in FoundLease.
 	Namespace string `json:"namespace,omitempty"`
 

@@ -27,13 +27,18 @@ func (c *core) checkAtMost(namespace string, k *lease.Criteria, limit int) *leas
 
 	switch {
 	case ended > limit:
-		return lease.Errorf(lease.Conflict, "this would revoke more than %d leases: nothing was revoked", limit).
-			WithCode(lease.CodeAtMostExceeded)
+		return TooManyToRevoke(limit)
 	case looked > countBudget:
 		return lease.Errorf(lease.Limited, "more than %d leases would have to be scanned to count those that this revokes: "+
 			"nothing was revoked; name a prefix, a mount or a login too", countBudget)
 	}
 	return nil
+}
+
+// TooManyToRevoke returns the error for a revocation that would end more leases than its caller allows.
+func TooManyToRevoke(limit int) *lease.Error {
+	return lease.Errorf(lease.Conflict, "this would revoke more than %d leases: nothing was revoked", limit).
+		WithCode(lease.CodeAtMostExceeded)
 }
 
 // eachCandidate calls fn, until it returns false, with a set of leases that includes all living ones that match the criteria. The size of
@@ -56,19 +61,25 @@ func (c *core) eachCandidate(namespace string, k *lease.Criteria, fn func(*lease
 	case k.Owner != "":
 		c.leases.EachOfToken(c.tokens.Get(k.Owner), fn)
 
+	case k.Reach == lease.TokenOnly:
+		c.leases.Principals(namespace, k.DisplayName, k.Login, func(p *leases.Principal) bool { return eachOfPrincipal(p, fn) })
+
 	default:
-		more := true
-		c.leases.Principals(namespace, k.DisplayName, k.Login, func(p *leases.Principal) bool {
-			p.Each(func(r *leases.Record) bool {
-				// After a snapshot, an ended lease that does not say who requested it may be listed with another principal.
-				if e := r.Lease.Ending; e == nil || e.Requester != nil {
-					more = fn(r.Lease)
-				}
-				return more
-			})
-			return more
-		})
+		c.leases.Candidates(namespace, k, func(p *leases.Principal, mayMatch bool) bool { return !mayMatch || eachOfPrincipal(p, fn) })
 	}
+}
+
+// eachOfPrincipal calls fn with those leases of a principal that it has on every node. It stops, and returns false, when fn does.
+func eachOfPrincipal(p *leases.Principal, fn func(*lease.Lease) bool) bool {
+	more := true
+	p.Each(func(r *leases.Record) bool {
+		// After a snapshot, an ended lease that does not say who requested it may be listed with another principal.
+		if e := r.Lease.Ending; e == nil || e.Requester != nil {
+			more = fn(r.Lease)
+		}
+		return more
+	})
+	return more
 }
 
 // Affected returns how many leases end if a lease that matches the criteria is revoked: the lease itself and, if it is that of a token, all
@@ -101,7 +112,7 @@ func (v *View) DependsOnMatch(l *lease.Lease, k *lease.Criteria) bool {
 	case l.Kind == lease.OfToken:
 		t = v.Parent(t)
 	// If the criteria only name a requester, the token's own lease matches too, because it has the same requester as its secrets.
-	case t.LeaseID != "" && t.Namespace == l.Namespace && *k == (lease.Criteria{DisplayName: k.DisplayName, Login: k.Login}):
+	case t.LeaseID != "" && t.Namespace == l.Namespace && k.OnlyNamesRequester():
 		return true
 	}
 

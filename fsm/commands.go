@@ -47,7 +47,7 @@ var commandTypes = [...]commandType{
 	define(1, 1, (*core).applyInit),
 	define(2, 1, (*core).applyEpoch),
 	define(3, 1, func(*core, *Result, *command.Tick) {}), // only advances log time
-	define(4, 1, func(c *core, _ *Result, m *command.SetFeatureLevel) { c.level = max(c.level, m.Level) }),
+	define(4, 1, func(c *core, _ *Result, m *command.SetFeatureLevel) { c.raiseLevel(m.Level) }),
 	define(5, 1, func(c *core, _ *Result, m *command.PutNode) { c.nodes.Put(m) }),
 	define(6, 1, func(c *core, _ *Result, m *command.DeleteNode) { c.nodes.Delete(m.Id) }),
 

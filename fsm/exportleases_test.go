@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/table/jobs"
 	"github.com/leasehold/leasehold/fsm/table/leases"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -182,15 +183,24 @@ func (c *core) checkSeries(fail *failures, of []*leases.Principal, want []*lease
 func (c *core) checkPrincipals(fail *failures) {
 	all, by := c.byIssue(), map[*leases.Principal][]*leases.Record{}
 	c.checkSeries(fail, nil, all)
-	logins, names := tallies[[3]string]{}, tallies[[2]string]{}
+	logins, names := tallies[[4]string]{}, tallies[[4]string]{}
 	for _, r := range all {
 		l, p := r.Lease, r.Principal()
 		if who := c.requester(l); l.Ending == nil && (who.Login != p.Login || who.DisplayName != p.DisplayName()) {
 			fail.add("%s is listed with %q of %v, want %v", l.ID, p.DisplayName(), p.Login, who)
 		}
+
+		// From this level on, commands select by all of a principal's names.
+		listed, who := p.Requester(), c.requester(l)
+		who.Accessor, who.Orphan = "", false
+		if isRecorded := l.Ending == nil || l.Ending.Requester != nil; c.level >= feature.Holders && isRecorded && listed != who {
+			fail.add("%s is listed with %+v, want %+v", l.ID, listed, who)
+		}
+
 		by[p] = append(by[p], r)
-		logins.add([3]string{l.Namespace, p.Auth, p.Role}, l)
-		names.add([2]string{l.Namespace, p.DisplayName()}, l)
+		holder := listed.Holder()
+		logins.add([4]string{l.Namespace, p.Auth, p.Role, listed.LoginNamespace}, l)
+		names.add([4]string{l.Namespace, holder.Name, holder.Auth, holder.Namespace}, l)
 	}
 
 	for p, want := range by {
@@ -206,12 +216,14 @@ func (c *core) checkPrincipals(fail *failures) {
 		}
 	}
 
-	gotLogins, gotNames := tallies[[3]string]{}, tallies[[2]string]{}
-	c.leases.Logins(func(ns string, login lease.Login, n Tally) { gotLogins[[3]string{ns, login.Auth, login.Role}] = n })
+	gotLogins, gotNames := tallies[[4]string]{}, tallies[[4]string]{}
+	c.leases.Logins(func(ns string, login lease.Holder, n Tally) {
+		gotLogins[[4]string{ns, login.Auth, login.Role, login.Namespace}] = n
+	})
 	for _, ns := range append(c.mounts.Namespaces(), &Namespace{}) {
 		largest, _ := c.leases.LargestNames(ns.ID, len(all)+1)
 		for _, n := range largest {
-			gotNames[[2]string{ns.ID, n.DisplayName}] = n.Tally
+			gotNames[[4]string{ns.ID, n.Holder.Name, n.Holder.Auth, n.Holder.Namespace}] = n.Tally
 		}
 		for p := range func(yield func(*leases.Principal) bool) { c.leases.Principals(ns.ID, "", lease.Login{}, yield) } {
 			if by[p] == nil {

@@ -22,6 +22,20 @@ func LevelOf(cmd Command) uint32 {
 	if m, ok := cmd.(*command.CommitRestore); ok && m.KeepLeases {
 		return feature.KeptLeases
 	}
+	if m, ok := cmd.(*command.RevokeFound); ok && (m.Criteria.GetReach() != 0 || m.Criteria.GetAuthNamespace() != "") {
+		return feature.Holders
+	}
+	if m, ok := cmd.(*command.OpenJob); ok {
+		if k := m.Selector.GetCriteria(); k.GetReach() != 0 || k.GetAuthNamespace() != "" {
+			return feature.Holders
+		}
+	}
+	if m, ok := cmd.(*command.CreateToken); ok && (m.Creator != "" || m.Token.GetHolder() != nil) {
+		return feature.Holders
+	}
+	if m, ok := cmd.(*command.Init); ok && m.Root.GetHolder() != nil {
+		return feature.Holders
+	}
 	if m, ok := cmd.(*command.PutQuota); ok && (m.Kind == uint32(Storage) || m.MaxBytes != 0) {
 		return feature.StorageQuotas
 	}
@@ -74,6 +88,20 @@ func LevelOf(cmd Command) uint32 {
 
 	// A message that is no command needs no level. EncodeCommand refuses it.
 	return 1
+}
+
+// raiseLevel raises the feature level. It never lowers it.
+func (c *core) raiseLevel(level uint32) {
+	before := c.level
+	c.level = max(before, level)
+	c.migrateFrom(before)
+}
+
+// migrateFrom adds to a state that was written at an earlier level what the present level expects.
+func (c *core) migrateFrom(level uint32) {
+	if level < feature.Holders && c.level >= feature.Holders {
+		c.findHolders()
+	}
 }
 
 // FeatureLevelTooLow returns the error for a command that some member may not understand.

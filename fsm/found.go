@@ -22,6 +22,10 @@ func (c *core) applyRevokeFound(r *Result, m *command.RevokeFound) {
 	case criteria == (lease.Criteria{}) || (criteria.Value != "" && criteria.Label == ""):
 		r.Err = lease.Errorf(lease.Invalid, "a search without criteria would revoke everything")
 
+	// It would also ignore these.
+	case !criteria.NamesRequester() && (criteria.Reach != 0 || criteria.LoginNamespace != ""):
+		r.Err = lease.Errorf(lease.Invalid, "a search for a holder needs a display name or a login")
+
 	case c.jobs.Searches() >= maxFoundJobs:
 		r.Err = lease.Errorf(lease.Limited, "%d search revocations are still marking their leases: wait until one has finished",
 			maxFoundJobs)

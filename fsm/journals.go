@@ -126,8 +126,11 @@ func (c *core) noteGone(l *lease.Lease, cause lease.Cause, kind journal.Kind, wa
 	}
 	c.noteEvent(&rec)
 
-	// Only the history gets the digest of the credential's name.
-	if name := l.ExternalName(); name != "" && c.level >= feature.LostChanges {
+	// Only the history gets the credential's name, or at earlier levels its digest.
+	switch name := l.ExternalName(); {
+	case c.level >= feature.Holders:
+		rec.Username = name
+	case c.level >= feature.LostChanges && name != "":
 		rec.Name = journal.DigestOf(name)
 	}
 	c.journals.history.Append(&rec)
@@ -203,7 +206,11 @@ func (v *View) Journal(j Journal, number uint64) (parts []journal.Part, next uin
 }
 
 // Describe returns a record of a lease as it is now. It belongs to no journal, so it has no number and no kind.
-func (v *View) Describe(l *lease.Lease) journal.Record { return v.c.describe(l) }
+func (v *View) Describe(l *lease.Lease) journal.Record {
+	rec := v.c.describe(l)
+	rec.Username = l.ExternalName()
+	return rec
+}
 
 // Expiring returns up to limit leases that are stored as pending or active and end no later than until, in the order of (ExpireTime, ID).
 // It begins behind the position (after, id). more is set if it has returned limit leases, so that there may be others.

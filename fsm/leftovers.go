@@ -44,6 +44,10 @@ func (v *View) LeftoverOf(s *Search, l *lease.Lease) Leftover {
 		return PossibleLeftover
 	}
 
+	if verdict, decided := c.leftoverByHolder(s, &who); decided {
+		return verdict
+	}
+
 	// As long as the lease's token exists, so do those above it, and each can be compared with the criteria. A search has an accessor only
 	// if it has found no token with it, so then none of them is meant.
 	if t := c.tokens.Get(l.Owner); t != nil {
@@ -64,6 +68,32 @@ func (v *View) LeftoverOf(s *Search, l *lease.Lease) Leftover {
 		return NoLeftover
 	}
 	return PossibleLeftover
+}
+
+// leftoverByHolder judges a lease by its holder, if that is known and the search describes logins.
+func (c *core) leftoverByHolder(s *Search, who *lease.Requester) (verdict Leftover, decided bool) {
+	// The name, the accessor and the role of a token that another has created are not passed on to its children.
+	holder := who.Holder()
+	namesToken := lease.IsNameOfChild(s.DisplayName) || s.Login.Auth == mounts.TokenPath || s.Accessor != "" || s.Owner != ""
+	if s.Reach == lease.TokenOnly || namesToken || !holder.IsLogin() || !holder.IsKnown() || holder.Namespace == "" {
+		return NoLeftover, false
+	}
+
+	ns, ok := c.mounts.Namespace(s.Namespace)
+	if !ok {
+		return NoLeftover, false
+	}
+
+	// The holder has logged in at or above the lease, and so is either in line with the search's namespace, or below that.
+	loggedInHere := holder.Namespace == lease.NamespaceName(ns.Path)
+	loggedInBelow := !loggedInHere && holder.Namespace != lease.NamespaceName("") && strings.HasPrefix(holder.Namespace, ns.Path)
+	if loggedInBelow || !s.MatchesRequester(who) {
+		return NoLeftover, true
+	}
+
+	// A token that has become an orphan still has its login, but a revocation does not reach it in another namespace.
+	isReached := !who.Orphan || s.Reach == lease.WithOrphans
+	return CertainLeftover, loggedInHere && isReached && s.OnlyNamesRequester()
 }
 
 // endedByMatch reports whether one of the jobs that count a lease has selected only leases that the search finds too.
@@ -93,7 +123,7 @@ func (c *core) endedByMatch(e *lease.Ending, s *Search) bool {
 func isStranger(who lease.Requester, s *Search) bool {
 	// A child token keeps the login of its parent, but has its own name and accessor. So only the login can be compared, unless the name
 	// shows that the token was no child.
-	asked := lease.Criteria{Login: s.Login}
+	asked := lease.Criteria{Login: s.Login, Reach: s.Reach}
 	switch {
 	case !lease.IsNameOfChild(who.DisplayName):
 		if s.Owner != "" || (s.Accessor != "" && s.Accessor != who.Accessor) {
@@ -105,5 +135,5 @@ func isStranger(who lease.Requester, s *Search) bool {
 	case s.Login.Auth == mounts.TokenPath:
 		asked.Login.Role = ""
 	}
-	return !asked.Includes(lease.Criteria{DisplayName: who.DisplayName, Login: who.Login})
+	return !asked.MatchesRequester(&who)
 }

@@ -219,6 +219,10 @@ func describe(s *fsm.State) string {
 			if shown.Login != nil {
 				login, shown.Login = *shown.Login, nil
 			}
+			if !shown.Holder.IsZero() {
+				fmt.Fprintf(&b, "holder %+v: ", shown.Holder.Value())
+				shown.Holder = lease.SharedHolder{}
+			}
 			if id := shown.Identity; id != nil {
 				meta, except := id.Meta()
 				fmt.Fprintf(&b, "identity %q at %s with %v except %q: ", id.Name(), id.MountID(), meta, except)

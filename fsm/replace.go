@@ -166,7 +166,9 @@ func (u *unpacked) load(snapshot *bufio.Reader, live *core, reading func(func())
 	c := u.core
 
 	// The header is rebased before the other records are loaded, because their indexes depend on log time and the sequence number.
+	var snapshotLevel uint32
 	err := c.loadRecords(snapshot, func() error {
+		snapshotLevel = c.level
 		if m.KeepLeases {
 			reading(func() { u.beginKeeping(live) })
 		}
@@ -193,7 +195,13 @@ func (u *unpacked) load(snapshot *bufio.Reader, live *core, reading func(func())
 		}
 		u.kept.load()
 	}
-	return c.finishLoading()
+	if err := c.finishLoading(); err != nil {
+		return err
+	}
+
+	// The state has taken the running state's level, which may be higher.
+	c.migrateFrom(snapshotLevel)
+	return nil
 }
 
 // beginKeeping prepares a restore that keeps the leases of live, or refuses it. u.core has only the snapshot's header, as it was written.

@@ -285,6 +285,9 @@ func (h *history) createToken() fsm.Command {
 	t.Policies, t.BoundCidrs = oneOf(h, nil, []string{"a"}, []string{"a", "b"}), oneOf(h, nil, []string{"10.0.0.0/8"})
 	if m.Type == "token" {
 		cmd.MountId, t.Parent = "", oneOf(h, "", rootHash, h.token(), h.token())
+		if t.Parent == "" && h.v.FeatureLevel() >= feature.Holders {
+			cmd.Creator = h.token()
+		}
 	} else if h.v.FeatureLevel() >= feature.Templates {
 		t.Identity = &command.TokenIdentity{MountId: m.ID, Name: t.DisplayName, Meta: []*command.Pair{{Key: "role", Value: role}}}
 	}
@@ -316,6 +319,14 @@ func (h *history) revokeFound() fsm.Command {
 			func() { k.Address = oneOf(h, "10.0.0.0/16", "10.1.0.1/8", "::/0") },
 			func() { k.Label, k.LabelValue = "team", l.Labels()["team"] },
 		)()
+	}
+
+	if h.v.FeatureLevel() >= feature.Holders && (k.DisplayName != "" || k.Auth != "") {
+		k.Reach = uint32(oneOf(h, lease.WithoutOrphans, lease.WithOrphans, lease.OnlyOrphans))
+		k.AuthNamespace = oneOf(h, "", who.Holder().Namespace)
+		if k.DisplayName != "" {
+			k.DisplayName = cmp.Or(who.Holder().Name, "ann")
+		}
 	}
 
 	cmd := &command.RevokeFound{Namespace: l.Namespace, Criteria: k, Cause: "revoked", Display: "search", Force: h.IntN(20) == 0}

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/leasehold/leasehold/fsm/table/leases"
 	"github.com/leasehold/leasehold/fsm/table/mounts"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -61,6 +60,9 @@ func (c *core) requester(l *lease.Lease) lease.Requester {
 			who.LoginNamespace = lease.NamespaceName(home.Path)
 		}
 	}
+	if c.level >= feature.Holders {
+		who.Inherited, who.Orphan, who.ExactName = t.Holder.Value(), c.outlivesHolder(t), c.hasExactName(tokenLease)
+	}
 	return who
 }
 
@@ -115,20 +117,16 @@ func (v *View) LoginOf(t *lease.Token) (login lease.Login, namespace string) {
 }
 
 // LoginOfLeases reads a path as that of an auth method and an optional role, such as "auth/oidc/staff". It goes by the methods whose logins
-// have leases in a namespace, which may be mounted above it. The longest path of one wins, and the result is zero if there is none.
-func (v *View) LoginOfLeases(namespace, path string) lease.Login {
+// have leases in a namespace, which may be mounted above it, or disabled. home, unless it is "", names the namespace of the method. The
+// longest path of one wins, and the result is zero if there is none.
+func (v *View) LoginOfLeases(namespace, home, path string) lease.Login {
 	path += "/"
 
 	// No method has a path that is longer than a lease ID.
 	longest := strings.LastIndexByte(path[:min(len(path), lease.MaxIDLen+1)], '/') + 1
 	for end := longest; end > len(mounts.AuthPath); end = strings.LastIndexByte(path[:end-1], '/') + 1 {
-		method, hasLeases := path[:end], false
-		v.c.leases.Principals(namespace, "", lease.Login{Auth: method}, func(*leases.Principal) bool {
-			hasLeases = true
-			return false
-		})
-
-		if hasLeases {
+		method := path[:end]
+		if v.MayHaveLeases(namespace, &lease.Criteria{Login: lease.Login{Auth: method}, LoginNamespace: home}) {
 			return lease.Login{Auth: method, Role: lease.StoredName(method, strings.TrimSuffix(path[end:], "/"))}
 		}
 	}

@@ -39,9 +39,6 @@ type Search struct {
 	Status lease.Status // the status in effect at Now; 0 for any lease but intents, which nobody has been given yet
 	Ended  bool         // in place of a Status: the leases that are Revoking or Irrevocable at Now
 
-	// Guests also finds the leases whose login has the names in the criteria, but took place in a namespace above.
-	Guests bool
-
 	// Name selects leases by the name of their credential at the target. It is not part of the criteria, because it can match a lease by
 	// chance, and so must never select what is revoked.
 	Name lease.NamePattern
@@ -172,9 +169,7 @@ func (q *searching) wanted(r *leases.Record) bool {
 		return false
 	}
 
-	// With Guests, it is enough that the names of the requester match, whichever namespace the login took place in.
-	byRequester := q.c.requesterMatches(r, k) || (q.Guests && r.Principal().Matches(k.DisplayName, k.Login))
-	if !byRequester || (accessor != "" && q.c.requester(l).Accessor != accessor) {
+	if !q.c.requesterMatches(r, k) || (accessor != "" && q.c.requester(l).Accessor != accessor) {
 		return false
 	}
 
@@ -264,7 +259,7 @@ func (q *searching) pass(l *lease.Lease, cost int) bool {
 // leases.
 func (q *searching) byIssue() {
 	q.c.leases.ByIssue(q.of, uint64(q.After.Key), q.Descending, func(r *leases.Record) bool {
-		if q.of != nil || r.Principal().Matches(q.DisplayName, q.Login) {
+		if q.of != nil || r.Principal().MayMatch(&q.Criteria) {
 			return q.visit(r)
 		}
 
@@ -330,20 +325,37 @@ func (q *searching) byID() {
 
 // matches reports whether a lease of the right namespace meets all criteria.
 func (c *core) matches(l *lease.Lease, k *lease.Criteria) bool {
-	if k.DisplayName == "" && k.Login == (lease.Login{}) {
+	if !k.NamesRequester() {
 		return selfMatches(l, k)
 	}
 	return selfMatches(l, k) && c.requesterMatches(c.leases.Get(l.ID), k)
 }
 
-// requesterMatches reports whether the requester of a lease has the display name and the login of the criteria. The login must have taken
-// place in the lease's own namespace. r is nil if the lease is gone and a reader still has it; then only criteria without a requester
-// match.
+// Matches reports whether a lease of the right namespace meets all criteria.
+func (v *View) Matches(l *lease.Lease, k *lease.Criteria) bool { return v.c.matches(l, k) }
+
+// requesterMatches reports whether the requester of a lease meets the criteria. r is nil if the lease is gone and a reader still has it;
+// then only criteria without a requester match.
 func (c *core) requesterMatches(r *leases.Record, k *lease.Criteria) bool {
-	if k.DisplayName == "" && k.Login == (lease.Login{}) {
+	if !k.NamesRequester() {
 		return true
 	}
-	return r != nil && r.Principal().Matches(k.DisplayName, k.Login) && (k.Login == (lease.Login{}) || c.homeOf(r) == r.Lease.Namespace)
+	if r == nil || !r.Principal().MayMatch(k) {
+		return false
+	}
+	who := r.Principal().Requester()
+
+	// Such criteria must select what they select at older members: one spelling, and a login in the lease's own namespace.
+	if k.Reach == lease.TokenOnly {
+		who.ExactName = true
+		return k.MatchesRequester(&who) && (k.Login == (lease.Login{}) || c.homeOf(r) == r.Lease.Namespace)
+	}
+
+	// Whether a token is an orphan can change, so its principal does not say.
+	if k.Reach != lease.WithOrphans && who.Inherited != (lease.Holder{}) {
+		who.Orphan = c.isOrphaned(r.Lease)
+	}
+	return k.MatchesRequester(&who)
 }
 
 // selfMatches reports whether a lease meets the criteria that can be checked with its own fields, which are all except the display name and

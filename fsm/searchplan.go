@@ -118,20 +118,20 @@ func (q *searching) below(prefix string) func(fn func(*lease.Lease) bool) {
 // neither a display name nor an auth method, or if there are more principals than its budget allows.
 func (q *searching) ofPrincipals() []*leases.Principal {
 	// A search for the leases of an auth method's role is a search for the login with that role.
-	login := q.Login
-	if m, ok := q.c.mounts.Get(q.MountID); ok && q.Role != "" && login == (lease.Login{}) &&
+	k := q.Criteria
+	if m, ok := q.c.mounts.Get(q.MountID); ok && q.Role != "" && k.Login == (lease.Login{}) &&
 		strings.HasPrefix(m.Path, mounts.AuthPath) && !q.c.isTokenMount(m) {
-		login = lease.Login{Auth: m.Path, Role: q.Role}
+		k.Login = lease.Login{Auth: m.Path, Role: q.Role}
 	}
-	if q.DisplayName == "" && login.Auth == "" {
+	if k.DisplayName == "" && k.Login.Auth == "" {
 		return nil
 	}
 
 	// The list is not nil even if it stays empty: that means that nothing can match, and not that the index does not help.
 	of, looked := []*leases.Principal{}, 0
-	q.c.leases.Principals(q.Namespace, q.DisplayName, login, func(p *leases.Principal) bool {
+	q.c.leases.Candidates(q.Namespace, &k, func(p *leases.Principal, mayMatch bool) bool {
 		looked++
-		if p.Matches("", login) {
+		if mayMatch {
 			of = append(of, p)
 		}
 		return looked <= q.budget

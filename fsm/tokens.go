@@ -31,10 +31,11 @@ func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
 		r.Err = err
 		return
 	}
-	if err := c.checkNewToken(t, m.NeverExpires); err != nil {
+	if err := c.checkNewToken(t, m); err != nil {
 		r.Err = err
 		return
 	}
+	t.Holder = c.holderOfNew(t, m.Creator)
 
 	// Quotas count root tokens, but never refuse them.
 	l := c.leaseOfNewToken(t, m, mount)
@@ -65,7 +66,7 @@ func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
 }
 
 // checkNewToken returns why a token cannot be created, nil if it can.
-func (c *core) checkNewToken(t *lease.Token, neverExpires bool) *lease.Error {
+func (c *core) checkNewToken(t *lease.Token, m *command.CreateToken) *lease.Error {
 	if !nameable(t) || t.NumUses < 0 {
 		return lease.Errorf(lease.Invalid, "a token needs a hash, an accessor, a lease ID and no negative number of uses")
 	}
@@ -82,7 +83,14 @@ func (c *core) checkNewToken(t *lease.Token, neverExpires bool) *lease.Error {
 		}
 	}
 
-	if neverExpires && !t.Root() {
+	// An orphan whose request was under way must not escape the revocation of its creator and their orphans.
+	if m.Creator != "" && c.level >= feature.Holders {
+		if creator := c.tokens.Get(m.Creator); creator == nil || !c.tokenAlive(creator, c.now) {
+			return lease.ErrDenied
+		}
+	}
+
+	if m.NeverExpires && !t.Root() {
 		return lease.ErrNoTTL
 	}
 	return nil
@@ -250,6 +258,11 @@ func (c *core) applyRevokeToken(r *Result, m *command.RevokeToken) {
 
 	// If the token has ended before, its children have ended with it. Sparing them now would make them valid again.
 	spareChildren := m.OrphanChildren && c.tokenAlive(t, c.now)
+	if spareChildren {
+		if r.Err = c.checkOrphaning(t); r.Err != nil {
+			return
+		}
+	}
 
 	r.Token = t
 	r.Job = c.endToken(t, lease.Cause(m.Cause), false, spareChildren)

@@ -161,14 +161,14 @@ func (v *View) ExpiriesByHour(fn func(hour lease.Time, leases int)) { v.c.leases
 // Roles calls fn with the number of leases, by stored status, of each role of all mounts, in no particular order.
 func (v *View) Roles(fn func(mountID, role string, n Tally)) { v.c.leases.Roles(fn) }
 
-// LargestNames returns the display names of a namespace whose tokens have the most leases, at most limit of them, the largest first,
-// and the number of all names. Names with equally many leases are in byte order.
+// LargestNames returns the holders that have the most leases in a namespace, at most limit of them, the largest first, and the number of
+// all holders. Those with equally many leases are in the order of their names.
 func (v *View) LargestNames(namespace string, limit int) (largest []NameCount, all int) {
 	return v.c.leases.LargestNames(namespace, limit)
 }
 
 // Logins calls fn with the number of leases, by stored status, of the tokens of each login in each namespace, in no particular order.
-func (v *View) Logins(fn func(namespace string, login lease.Login, n Tally)) { v.c.leases.Logins(fn) }
+func (v *View) Logins(fn func(namespace string, login lease.Holder, n Tally)) { v.c.leases.Logins(fn) }
 
 // CountByLabel counts a namespace's leases that have a label with the key, by its value and their stored status. It looks at all leases of
 // the namespace, but holds the state's lock only for a short step at a time.

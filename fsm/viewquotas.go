@@ -53,7 +53,11 @@ type QuotaUser struct {
 // it looks only at an evenly spread sample, and the numbers are estimates.
 func (v *View) QuotaUsers(q *Quota, now lease.Time, limit int) (users []QuotaUser, estimated bool) {
 	return v.quotaUsersBy(q, now, limit, func(_ *lease.Lease, who lease.Requester) QuotaUser {
-		return QuotaUser{DisplayName: who.DisplayName, Login: who.Login}
+		// An orphan uses no quota of its creator, so it keeps its own name here.
+		if who.Orphan {
+			return QuotaUser{DisplayName: who.DisplayName, Login: who.Login}
+		}
+		return QuotaUser{DisplayName: who.Holder().Name, Login: who.Login}
 	})
 }
 

@@ -72,7 +72,7 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) error {
 	of := coverage.criteria
 	if of != nil && !coverage.coversBelow() && p.lessor.HasGuests(c.ctx, c.ns.ID, *of, c.basis.now, coverage.foundNone) {
 		c.tellNotCovered("this namespace has leases of a login with the same name in a namespace above, which -auth does not cover here: " +
-			"if that is the same person, revoke them in the namespace of that login")
+			"to name that login, begin with its namespace, as in -auth=root/auth/oidc")
 	}
 
 	// A name from another namespace can explain an empty result or a removal that had nothing to do. A stream is checked at its beginning,

@@ -113,6 +113,11 @@ func (c handlerCall) Capabilities(t *lease.Token, paths []string) (map[string][]
 	return c.pipeline.capabilities(c.call, t, paths)
 }
 
+func (c handlerCall) CheckAccessIn(ns *fsm.Namespace) (err error) {
+	c.within(ns, func() { err = c.pipeline.authorize.checkAccess(c.call) })
+	return err
+}
+
 func (c handlerCall) Scope(mayRead func() bool) (*route.Scope, error) {
 	scope, err := c.pipeline.authorize.scopeOf(c.call, mayRead)
 	if err != nil {

@@ -70,7 +70,7 @@ func (c *call) storedValue(f *field.Field, text string) string {
 	case "auth":
 		return c.stored(engines.Names.LoginPath, text)
 	case "display_name":
-		return c.stored(engines.Names.DisplayName, text)
+		return c.stored(engines.Names.HolderName, text)
 	case "role":
 		mount, _ := c.params["mount"].(string)
 		prefix, _ := c.params["prefix"].(string)

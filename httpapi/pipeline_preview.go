@@ -54,6 +54,7 @@ func (p *pipeline) preview(c *call, of lessor.Criteria) (route.Response, error) 
 	out := client.RevocationPreview{Leases: found.Leases, LookedAt: found.LookedAt, Mounts: p.describeMountGroups(c, found.Mounts),
 		Roles: p.describeMountGroups(c, found.Roles), Owners: describe.Groups(found.Owners), Logins: describe.Groups(found.Logins),
 		Oldest: describe.Time(found.Oldest), Newest: describe.Time(found.Newest), Examples: found.Examples,
+		OrphanLeases: found.OrphanLeases, Orphans: p.describeMountGroups(c, found.Orphans),
 		NearestNames: c.previewableNames(found.NearestNames),
 		Undestroyed:  found.Undestroyed, Seconds: int64(found.Duration.Round(time.Second) / time.Second)}
 	for _, m := range found.Waiting {
@@ -62,8 +63,8 @@ func (p *pipeline) preview(c *call, of lessor.Criteria) (route.Response, error) 
 	return route.Response{Data: out, MountType: route.SystemType}, nil
 }
 
-// describeMountGroups describes the mounts or the roles of a preview. The leases of a token may be in namespaces below, whose mounts
-// may have the same paths.
+// describeMountGroups describes the mounts, the roles or the orphans of a preview. They may be in namespaces below, and have the same
+// names there.
 func (p *pipeline) describeMountGroups(c *call, groups []lessor.Group) []client.GroupStats {
 	described := describe.Groups(groups)
 	for i, g := range groups {

@@ -5,7 +5,9 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/engines"
 )
 
 // Criteria select leases as callers describe them. All that are given must hold.
@@ -15,10 +17,15 @@ type Criteria struct {
 	Mount       string // the path or accessor of the lease's mount
 	Role        string // the name of the role that issued the lease
 	Accessor    string // the accessor of the requesting token
-	DisplayName string // the display name of the requesting token
-	Auth        string // path of the auth method of the requester's login, with or without "auth/", and optionally the login's role
+	DisplayName string // the display name of the holder, or of the requesting token
+	Auth        string // path of the auth method of the holder's login, optionally after its namespace and before the login's role
 	Address     string // IP address or network of the requester
 	Label       string // a label of the lease, as "key:value" or "key=value"
+
+	// Orphans includes what the holder that DisplayName and Auth describe has through orphans.
+	Orphans bool
+	// anyHome lets an Auth without a namespace stand for the methods with that path in all namespaces, and not only in that of the search.
+	anyHome bool
 }
 
 // size returns how many bytes the criteria have.
@@ -32,7 +39,7 @@ func (k Criteria) size() int {
 func (l *Lessor) resolve(v *fsm.View, ns string, k Criteria) (found lease.Criteria, accessor string, err error) {
 	// Names are converted to the form in which their mounts store them.
 	names := l.router.NamesIn(v, ns)
-	found = lease.Criteria{Prefix: names.Prefix(k.Prefix), DisplayName: names.DisplayName(k.DisplayName)}
+	found = lease.Criteria{Prefix: names.Prefix(k.Prefix)}
 	if found.Role, err = names.Role(k.Role, k.Mount, k.Prefix); err != nil {
 		return found, "", err
 	}
@@ -62,10 +69,9 @@ func (l *Lessor) resolve(v *fsm.View, ns string, k Criteria) (found lease.Criter
 		}
 	}
 
-	if k.Auth != "" {
-		if found.Login = names.Login(k.Auth); found.Login == (lease.Login{}) {
-			return found, "", lease.Errorf(lease.Invalid, "auth: no auth method at %q: "+
-				"give its path, optionally followed by the login's role, as in kubernetes/builds", lease.Printable(k.Auth))
+	if k.DisplayName != "" || k.Auth != "" {
+		if err := resolveHolder(v, names, k, &found); err != nil {
+			return found, "", err
 		}
 	}
 
@@ -84,4 +90,33 @@ func (l *Lessor) resolve(v *fsm.View, ns string, k Criteria) (found lease.Criter
 		found.Label, found.Value = k.Label[:at], k.Label[at+1:]
 	}
 	return found, accessor, nil
+}
+
+// resolveHolder sets those of the criteria in found that say whose leases are meant.
+func resolveHolder(v *fsm.View, names engines.Names, k Criteria, found *lease.Criteria) error {
+	found.DisplayName, found.Reach = k.DisplayName, lease.WithoutOrphans
+	if k.Orphans {
+		found.Reach = lease.WithOrphans
+	}
+
+	home, login := names.CutHome(k.Auth)
+	switch {
+	case k.Auth == "":
+	case home != "" || k.anyHome:
+		found.Login, found.LoginNamespace = names.LoginAt(home, login), home
+	default:
+		found.Login = names.LoginAt(names.Namespace(), login)
+		found.LoginNamespace = names.HomeOf(found.Login)
+	}
+	if k.Auth != "" && found.Login.Auth == "" {
+		return lease.Errorf(lease.Invalid, "auth: no auth method at %q: give its path, optionally followed by the login's role, "+
+			"as in kubernetes/builds. For a login in a namespace above, begin with that, as in root/auth/oidc", lease.Printable(k.Auth))
+	}
+
+	// While older members may have to revoke what a search finds, it finds what they would.
+	isLocal := !k.anyHome && (home == "" || home == names.Namespace())
+	if isLocal && v.FeatureLevel() < feature.Holders {
+		found.DisplayName, found.LoginNamespace, found.Reach = names.DisplayName(k.DisplayName), "", lease.TokenOnly
+	}
+	return nil
 }

@@ -19,12 +19,15 @@ const (
 type Group struct {
 	Key   string // what they have in common, such as a display name or the path of a mount
 	Mount string // the path of the role's mount; only for roles
-	// Namespace is the ID of the namespace of the leases. A preview sets it only for mounts and roles.
+	// Namespace is the ID of the namespace of the leases. A preview sets it only for mounts, roles and orphans.
 	Namespace string
 	Tally     lease.Tally
+
+	// These tell namesakes apart: the auth method of a holder, and the name of the namespace of a holder's or a login's auth method.
+	Auth, AuthNamespace string
 }
 
-// CountBy counts the leases of some namespaces, given by their IDs, by "display_name", by "auth", which is the login of the requester, by
+// CountBy counts the leases of some namespaces, given by their IDs, by "display_name", which is the holder, by "auth", its login, by
 // "role", "mount", "namespace" or "label:KEY". Each group is within one namespace. It returns the largest groups first, at most limit of
 // them (zero for DefaultGroups), and the number of all groups. Only labels need a look at all leases. Leases that a job has ended and not
 // marked yet count with their former status, except by namespace, where they count as in Stats.
@@ -71,14 +74,14 @@ func (l *Lessor) readEach(in []string, read func(v *fsm.View, ns string)) {
 	}
 }
 
-// countByName adds groups for the display names with most leases.
+// countByName adds groups for the holders with the most leases.
 func (l *Lessor) countByName(in []string, top *ranking) {
 	l.readEach(in, func(v *fsm.View, ns string) {
 		// The state ranks display names itself and returns only the largest, so their total comes from there too.
 		names, total := v.LargestNames(ns, top.limit)
 		total += top.total
 		for _, n := range names {
-			top.add(Group{Key: n.DisplayName, Namespace: ns, Tally: n.Tally})
+			top.add(Group{Key: n.Holder.Name, Auth: n.Holder.Auth, AuthNamespace: n.Holder.Namespace, Namespace: ns, Tally: n.Tally})
 		}
 		top.total = total
 	})
@@ -88,9 +91,9 @@ func (l *Lessor) countByName(in []string, top *ranking) {
 func (l *Lessor) countByLogin(in []string, top *ranking) {
 	covered := setOf(in)
 	l.replica.Read(func(v *fsm.View) {
-		v.Logins(func(ns string, login lease.Login, n lease.Tally) {
+		v.Logins(func(ns string, login lease.Holder, n lease.Tally) {
 			if covered[ns] {
-				top.add(Group{Key: login.Auth + login.Role, Namespace: ns, Tally: n})
+				top.add(Group{Key: login.Auth + login.Role, AuthNamespace: login.Namespace, Namespace: ns, Tally: n})
 			}
 		})
 	})
@@ -148,7 +151,7 @@ func (r *ranking) add(g Group) {
 func (r *ranking) result() []Group {
 	slices.SortFunc(r.groups, func(a, b Group) int {
 		return cmp.Or(cmp.Compare(b.Tally.Total(), a.Tally.Total()), strings.Compare(a.Key, b.Key), strings.Compare(a.Mount, b.Mount),
-			strings.Compare(a.Namespace, b.Namespace))
+			strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Auth, b.Auth), strings.Compare(a.AuthNamespace, b.AuthNamespace))
 	})
 	r.groups = r.groups[:min(r.limit, len(r.groups))]
 	return r.groups

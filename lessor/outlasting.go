@@ -61,6 +61,10 @@ func (l *Lessor) Outlasting(ns string, of Criteria) []string {
 			look.atLease(v, le)
 		}
 
+		if s.Reach == lease.WithOrphans {
+			look.atOrphansBelow(v, s)
+		}
+
 		// The roles tell what the search has not reached.
 		if found.More {
 			look.atPlace(v, ns, &s.Criteria)
@@ -149,6 +153,24 @@ func (look *outlastingLook) atToken(v *fsm.View, hash string, withChildren bool)
 			look.atToken(v, child, true)
 			return !look.incomplete
 		})
+	}
+}
+
+// atOrphansBelow looks at the orphans that the holder of a search has in the namespaces below.
+func (look *outlastingLook) atOrphansBelow(v *fsm.View, s fsm.Search) {
+	_, orphans, below := orphansOf(v, s)
+	for _, ns := range below {
+		if look.incomplete || !v.MayHaveLeases(ns.ID, &orphans.Criteria) {
+			continue
+		}
+
+		orphans.Namespace = ns.ID
+		found := v.Search(&orphans)
+		for _, le := range found.Leases {
+			look.atLease(v, le)
+		}
+		look.left -= found.Looked
+		look.incomplete = look.incomplete || found.More || look.left < 0
 	}
 }
 

@@ -2,8 +2,6 @@ package lessor
 
 import (
 	"context"
-	"maps"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -29,7 +27,7 @@ type Preview struct {
 	LookedAt    int // the number of leases from which the groups are estimated; they are exact if it is not less than Leases
 	Undestroyed int // other leases, which have ended and whose credentials are still to be destroyed
 
-	Mounts, Roles, Owners []Group        // the largest groups first; Owners are by display name
+	Mounts, Roles, Owners []Group        // the largest groups first; Owners are by holder
 	Logins                []Group        // the largest groups first, by the method and role of the requester's login
 	Oldest, Newest        lease.Time     // the earliest and latest issue among the leases that were visited
 	Examples              []string       // the IDs of some of the leases
@@ -37,13 +35,16 @@ type Preview struct {
 	Duration              time.Duration  // the estimated time to destroy the credentials, by earlier revocations and limits; 0 if unknown
 
 	NearestNames []string // if a display name finds nothing: similar ones that have leases
+
+	// OrphanLeases end only if the criteria include the holder's orphans. Then the other fields count them too.
+	OrphanLeases int
+	Orphans      []Group // the largest groups of them first, by the name and the namespace of their orphan
 }
 
 // Preview returns what revoking the leases that match would end, and changes nothing. It looks at the state in short steps, so it
 // is not one point in time.
 func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.Time) (*Preview, error) {
-	p := &previewing{now: now, out: &Preview{}, mounts: map[string]*Group{}, roles: map[mountRole]*Group{},
-		owners: map[string]*Group{}, logins: map[string]*Group{}, covered: map[string]bool{}, endpoints: map[lease.Endpoint]bool{}}
+	p := newPreviewing(now)
 
 	var err error
 	missing := false
@@ -67,11 +68,10 @@ func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.
 			"specify what to revoke: a prefix, a mount, an accessor or another criterion of sys/leases/search")
 	}
 
-	// If the counters know the number of leases, a sample is enough for the groups. spread takes it from a range of IDs, so it cannot
-	// select by role.
-	if p.known > previewSample && p.search.Role == "" {
-		l.replica.Read(p.spread)
-	} else if err := p.countAll(ctx, l.replica.Read); err != nil {
+	if err := l.checkHolder(ctx, of, p.search); err != nil {
+		return nil, err
+	}
+	if err := l.countPreview(ctx, p); err != nil {
 		return nil, &lease.Error{Code: lease.Unavailable, Message: "the preview timed out: narrow it by a prefix or a mount", Err: err}
 	}
 	p.out.Leases = max(p.out.Leases, p.known)
@@ -87,6 +87,27 @@ func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.
 	return p.out, nil
 }
 
+// countPreview counts the leases of a preview, and takes its sample. It fails only if ctx ends.
+func (l *Lessor) countPreview(ctx context.Context, p *previewing) error {
+	// If the counters know the number of leases, a sample is enough for the groups. spread takes it from a range of IDs, so it cannot
+	// select by role.
+	if p.known > previewSample && p.search.Role == "" {
+		l.replica.Read(p.spread)
+		return nil
+	}
+
+	s := p.search
+	if err := p.countAll(ctx, l.replica.Read); err != nil {
+		return err
+	}
+	if s.Reach == lease.WithOrphans {
+		if err := l.countOrphansBelow(ctx, s, p); err != nil {
+			return err
+		}
+	}
+	return l.previewOrphans(ctx, s, p.out)
+}
+
 type mountRole struct{ mountID, role string }
 
 // previewing is one call of Preview.
@@ -99,13 +120,20 @@ type previewing struct {
 	sample sample
 	// covered says, by the hash of a token, whether its secrets depend on a lease that matches, and so are counted with that one.
 	covered map[string]bool
+	// isCountedElsewhere, unless it is nil, rules out leases that the search finds.
+	isCountedElsewhere func(*fsm.View, *lease.Lease) bool
 
 	endpoints map[lease.Endpoint]bool // the endpoints of the leases in the sample
 
-	mounts map[string]*Group    // the groups by mount UUID
-	roles  map[mountRole]*Group // the groups by mount UUID and role
-	owners map[string]*Group    // the groups by display name
-	logins map[string]*Group    // the groups by method and role
+	mounts map[string]*Group       // the groups by mount UUID
+	roles  map[mountRole]*Group    // the groups by mount UUID and role
+	owners map[lease.Holder]*Group // the groups by holder, without its role
+	logins map[string]*Group       // the groups by method and role
+}
+
+func newPreviewing(now lease.Time) *previewing {
+	return &previewing{now: now, out: &Preview{}, mounts: map[string]*Group{}, roles: map[mountRole]*Group{},
+		owners: map[lease.Holder]*Group{}, logins: map[string]*Group{}, covered: map[string]bool{}, endpoints: map[lease.Endpoint]bool{}}
 }
 
 // branch is a position in a walk through a tree of tokens: the hash of a token, and that of its last child that was visited. after is empty
@@ -211,6 +239,9 @@ func (p *previewing) addFound(v *fsm.View, leases []*lease.Lease) {
 		if p.isCovered(v, l) || !v.EndsByItself(l, &p.search.Criteria) {
 			continue
 		}
+		if p.isCountedElsewhere != nil && p.isCountedElsewhere(v, l) {
+			continue
+		}
 		p.out.Leases++
 		p.add(l)
 
@@ -284,158 +315,4 @@ func (p *previewing) add(l *lease.Lease) {
 		out.Examples = append(out.Examples, l.ID)
 	}
 	p.sample.add(l)
-}
-
-// sample is some of the leases that were added, evenly spread, or all if there are few.
-type sample struct {
-	leases []*lease.Lease // one of every 1<<sparse leases that were added
-	sparse int            // how often the sample was halved
-	seen   int            // how many leases were added
-}
-
-// add offers a lease to the sample, which takes it if the number of those before it is a multiple of 1<<sparse.
-func (s *sample) add(l *lease.Lease) {
-	if s.seen&(1<<s.sparse-1) == 0 {
-		s.leases = append(s.leases, l)
-	}
-	s.seen++
-
-	// When the sample is full, every other lease is dropped, and from now on half as many are taken.
-	if len(s.leases) == 2*previewSample {
-		for i := range previewSample {
-			s.leases[i] = s.leases[2*i]
-		}
-		s.leases = s.leases[:previewSample]
-		s.sparse++
-	}
-}
-
-// group counts some leases of the sample in their groups, and notes their endpoints.
-func (p *previewing) group(v *fsm.View, some []*lease.Lease) {
-	for _, l := range some {
-		count(p.mounts, l.MountID, l.Status)
-		p.endpoints[l.Endpoint()] = true
-		if l.Role != "" {
-			count(p.roles, mountRole{l.MountID, l.Role}, l.Status)
-		}
-		who := v.Requester(l)
-		count(p.owners, who.DisplayName, l.Status)
-		count(p.logins, who.Auth+who.Role, l.Status)
-	}
-}
-
-// count counts a lease with a status in the group of a key, which it creates if necessary.
-func count[K comparable](groups map[K]*Group, key K, s lease.Status) {
-	g := groups[key]
-	if g == nil {
-		g = new(Group)
-		groups[key] = g
-	}
-	g.Tally[s]++
-}
-
-// asMet returns a copy of a mount whose Down is set only if a lease of the sample uses a connection that is down. Other outages would not
-// hold the revocation up.
-func (p *previewing) asMet(m *lease.Mount) *lease.Mount {
-	met := *m
-	met.Down = nil
-	for i, d := range m.Outages {
-		if p.endpoints[lease.Endpoint{MountID: m.ID, Connection: d.Connection}] {
-			met.Down = &m.Outages[i]
-		}
-	}
-	return &met
-}
-
-// finish names the groups, and finds what may hold the revocation up.
-func (p *previewing) finish(v *fsm.View) {
-	out := p.out
-	for id, g := range p.mounts {
-		m := v.Mount(id)
-		if m == nil {
-			continue
-		}
-		g.Key = m.Path
-		g.Namespace = m.Namespace
-		if m = p.asMet(m); m.Down != nil || m.IsFrozen(p.now) {
-			out.Waiting = append(out.Waiting, m)
-		}
-	}
-
-	for key, g := range p.roles {
-		g.Key = key.role
-		if m := v.Mount(key.mountID); m != nil {
-			g.Mount = m.Path
-			g.Namespace = m.Namespace
-		}
-	}
-
-	for name, g := range p.owners {
-		g.Key = name
-	}
-	for login, g := range p.logins {
-		g.Key = login
-	}
-
-	out.LookedAt = len(p.sample.leases)
-	out.Logins = p.largest(slices.Collect(maps.Values(p.logins)))
-	out.Mounts, out.Roles, out.Owners = p.largest(slices.Collect(maps.Values(p.mounts))), p.largest(slices.Collect(maps.Values(p.roles))),
-		p.largest(slices.Collect(maps.Values(p.owners)))
-
-	// The estimate comes last, because it needs the counts of the mounts as largest has scaled them.
-	slices.SortFunc(out.Waiting, func(a, b *lease.Mount) int { return strings.Compare(a.Path, b.Path) })
-	out.Duration = p.estimate(v)
-}
-
-// largest returns the largest groups, as they would be if all leases had been looked at. It scales the counts of all groups in place.
-func (p *previewing) largest(groups []*Group) []Group {
-	top := ranking{limit: previewGroups}
-	for _, g := range groups {
-		if p.out.LookedAt < p.out.Leases {
-			for status, n := range g.Tally {
-				g.Tally[status] = int(math.Round(float64(n) * float64(p.out.Leases) / float64(p.out.LookedAt)))
-			}
-		}
-		top.add(*g)
-	}
-	return top.result()
-}
-
-// estimate returns how long destroying the credentials may take at the slowest mount. The rate of a mount is that of its latest larger
-// revocation, or its revoke_rate if that is lower or there was none. Mounts with neither are left out.
-func (p *previewing) estimate(v *fsm.View) time.Duration {
-	longest := time.Duration(0)
-	for id, g := range p.mounts {
-		m := v.Mount(id)
-		if m == nil {
-			continue
-		}
-
-		leases := float64(g.Tally.Total())
-		rate := latestRate(v, m)
-		if limit := m.Config.RevokeRate; limit > 0 && (rate == 0 || rate > float64(limit)) {
-			rate = float64(limit)
-		}
-		if rate > 0 {
-			longest = max(longest, time.Duration(leases/rate*float64(time.Second)))
-		}
-	}
-	return longest
-}
-
-// enoughToMeasure is how many leases a job must have removed for its rate to tell something about its target.
-const enoughToMeasure = 20
-
-// latestRate returns how many leases a second the latest finished job for a mount, or for a path in it, has removed; 0 if there is no such
-// job. Jobs that were too small to measure, or that finished while paused, do not count.
-func latestRate(v *fsm.View, m *lease.Mount) (rate float64) {
-	v.Jobs(func(j *lease.Job) bool {
-		took := j.Finished.Sub(j.Started)
-		if j.State == lease.JobFinished && j.Done >= enoughToMeasure && took > 0 && !j.Paused && j.Selector.Namespace == m.Namespace &&
-			strings.HasPrefix(j.Selector.Display+"/", m.Path) {
-			rate = float64(j.Done) / took.Seconds()
-		}
-		return rate == 0
-	})
-	return rate
 }

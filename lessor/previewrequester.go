@@ -2,6 +2,7 @@ package lessor
 
 import (
 	"context"
+	"slices"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -21,7 +22,7 @@ func (l *Lessor) previewRequester(ctx context.Context, ns string, of Criteria, n
 		}
 	}
 
-	if p.Leases == 0 && of.DisplayName != "" {
+	if p.Leases == 0 && p.OrphanLeases == 0 && of.DisplayName != "" {
 		p.NearestNames = l.nearestNames(ctx, ns, of, now)
 	}
 	return nil
@@ -51,8 +52,12 @@ func (l *Lessor) nearestNames(ctx context.Context, ns string, of Criteria, now l
 	l.replica.Read(func(v *fsm.View) { largest, _ = v.LargestNames(ns, MaxGroups) })
 	var known []string
 	for _, n := range largest {
-		known = append(known, n.DisplayName)
+		known = append(known, n.Holder.Name)
 	}
+
+	// Namesakes have one name.
+	slices.Sort(known)
+	known = slices.Compact(known)
 
 	// A name is suggested only if it has a lease that also meets the other criteria, since a policy may limit the caller to those.
 	for _, name := range spelling.People(of.DisplayName, known, candidates) {

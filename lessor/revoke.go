@@ -116,6 +116,8 @@ const maxJobText = 8 << 10
 type FoundOptions struct {
 	Sync   bool // return when all leases are gone, or at the first failure
 	AtMost int  // end nothing if more leases would end, those that depend on tokens included; 0: no limit
+	// RevokesIn is called before the orphans in a namespace below are revoked, and can refuse that. It is needed with Criteria.Orphans.
+	RevokesIn func(*fsm.Namespace) error
 	// Earlier is how far the call had come before a failover.
 	Earlier replica.Progress
 }
@@ -123,7 +125,7 @@ type FoundOptions struct {
 // RevokeFound revokes all leases that a search finds with one log entry, as RevokePrefix does for a prefix. display describes the
 // search to users.
 func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, display string, o FoundOptions) (jobID uint64, err error) {
-	if search == (Criteria{}) {
+	if search == (Criteria{Orphans: search.Orphans}) {
 		return 0, lease.Errorf(lease.Invalid,
 			"no criteria are given, and a search without any finds everything: name a prefix, a mount, a role, "+
 				"an accessor, a display_name, an auth method, an address or a label")
@@ -134,35 +136,32 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, di
 		return 0, lease.Errorf(lease.Invalid, "the criteria are longer than those of any lease: nothing was revoked, check their values")
 	}
 
-	var criteria lease.Criteria
-	var unknownAccessor string
-	l.replica.Read(func(v *fsm.View) { criteria, unknownAccessor, err = l.resolve(v, ns, search) })
+	s := fsm.Search{Namespace: ns}
+	l.replica.Read(func(v *fsm.View) { s.Criteria, s.Accessor, err = l.resolve(v, ns, search) })
 
 	// If an earlier attempt has committed the revocation, what the criteria name may have ended through it. That is no error.
 	if o.Earlier.Done == nil {
 		if err != nil {
 			return 0, err
 		}
-		if unknownAccessor != "" {
-			return 0, lease.Errorf(lease.Invalid,
-				"accessor: no token has the accessor %q in this namespace or above it: if it has ended, its leases ended with it, "+
-					"and a preview shows whether their credentials are still to be destroyed",
-				lease.Printable(unknownAccessor))
+		if err := l.checkFound(ctx, search, s, &o); err != nil {
+			return 0, err
 		}
 	}
+	endsOrphans := err == nil && s.Reach == lease.WithOrphans
 
 	defer l.replica.Measure(l.metrics.revokePrefix)()
 
 	// The state machine treats a search for nothing but a prefix as the revocation of that prefix, so it gets the same cause.
 	cause := lease.CauseSearch
-	onlyPrefix := criteria == lease.Criteria{Prefix: criteria.Prefix}
+	onlyPrefix := s.Criteria == lease.Criteria{Prefix: s.Prefix}
 	if onlyPrefix {
 		cause = lease.CausePrefix
 	}
 
 	cmd := &command.RevokeFound{
 		Namespace: ns,
-		Criteria:  fsm.CriteriaRecord(&criteria),
+		Criteria:  fsm.CriteriaRecord(&s.Criteria),
 		Cause:     string(cause),
 		Display:   display,
 		AtMost:    uint64(max(o.AtMost, 0)),
@@ -171,13 +170,36 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, di
 		return 0, err
 	}
 
-	var revoked Revoked
-	if o.Sync {
-		revoked, err = l.openJobAndWait(ctx, o.Earlier, cmd, ns, search)
-	} else {
-		revoked, err = l.openJob(ctx, o.Earlier, cmd, false)
+	// All jobs are opened before any is waited for, so that a target that is down leaves no orphan valid.
+	open := func() (jobs []uint64, err error) {
+		revoked, err := l.openJob(ctx, o.Earlier, cmd, false)
+		if jobID = revoked.Job; err == nil && endsOrphans {
+			jobs, err = l.revokeOrphansBelow(ctx, s, cmd, &o)
+		}
+		return append([]uint64{jobID}, jobs...), err
 	}
-	return revoked.Job, err
+
+	if o.Sync {
+		err = l.openAndWait(ctx, ns, search, open)
+	} else {
+		_, err = open()
+	}
+	return jobID, err
+}
+
+// checkFound returns why the leases that match criteria cannot be revoked. s is the search for them.
+func (l *Lessor) checkFound(ctx context.Context, of Criteria, s fsm.Search, o *FoundOptions) error {
+	if s.Accessor != "" {
+		return lease.Errorf(lease.Invalid,
+			"accessor: no token has the accessor %q in this namespace or above it: if it has ended, its leases ended with it, "+
+				"and a preview shows whether their credentials are still to be destroyed",
+			lease.Printable(s.Accessor))
+	}
+
+	if err := l.checkHolder(ctx, of, s); err != nil || !of.Orphans {
+		return err
+	}
+	return l.checkOrphansBelow(ctx, of, s, o)
 }
 
 // PrefixOptions control how a prefix is revoked.
@@ -214,10 +236,16 @@ func (l *Lessor) RevokePrefix(ctx context.Context, ns, prefix string, o PrefixOp
 		Cause:    string(cause),
 		Force:    o.Force,
 	}
-	if o.Sync && !o.Force {
-		return l.openJobAndWait(ctx, o.Earlier, cmd, ns, Criteria{Prefix: prefix})
+	if !o.Sync || o.Force {
+		return l.openJob(ctx, o.Earlier, cmd, o.Force)
 	}
-	return l.openJob(ctx, o.Earlier, cmd, o.Force)
+
+	var revoked Revoked
+	err := l.openAndWait(ctx, ns, Criteria{Prefix: prefix}, func() (_ []uint64, err error) {
+		revoked, err = l.openJob(ctx, o.Earlier, cmd, false)
+		return []uint64{revoked.Job}, err
+	})
+	return revoked, err
 }
 
 // openJob proposes a command that opens a revocation job. With wait, it then waits for the job as revocation.WaitForJob does.

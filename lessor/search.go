@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/engines"
 )
 
 const (
@@ -29,9 +30,7 @@ type SearchRequest struct {
 	Ended                                                  bool         // instead of a Status: Revoking or Irrevocable
 	IssuedAfter, IssuedBefore, ExpiresAfter, ExpiresBefore lease.Time
 
-	// Guests lets the login of the criteria also be one with the same path in a namespace above.
-	Guests bool
-	Name   lease.NamePattern // matches the name of the credential at its target
+	Name lease.NamePattern // matches the name of the credential at its target
 
 	Order      fsm.Order
 	Descending bool
@@ -93,7 +92,7 @@ func (l *Lessor) newPage(req SearchRequest, now lease.Time) (*searchingPage, err
 			"sort by issue_time or id", max(req.Status, lease.Revoking))
 	}
 
-	s := fsm.Search{Status: req.Status, Ended: req.Ended, Guests: req.Guests, Name: req.Name,
+	s := fsm.Search{Status: req.Status, Ended: req.Ended, Name: req.Name,
 		IssuedAfter: req.IssuedAfter, IssuedBefore: req.IssuedBefore,
 		ExpiresAfter: req.ExpiresAfter, ExpiresBefore: req.ExpiresBefore, Order: req.Order, Descending: req.Descending, Now: now}
 	return &searchingPage{l: l, search: s, limit: req.Limit, leases: []FoundLease{}}, nil
@@ -172,6 +171,13 @@ func (l *Lessor) HasGuests(ctx context.Context, ns string, of Criteria, now leas
 		return false
 	}
 
+	// A caller who has named the namespace of the login knows which one is meant.
+	var home string
+	l.router.ReadNames(ns, func(n engines.Names) { home, _ = n.CutHome(of.Auth) })
+	if home != "" {
+		return false
+	}
+
 	// Beside a result, an index answers, so that no page of a search costs a second one. It needs the role of the login.
 	if !foundNone {
 		has := false
@@ -182,8 +188,9 @@ func (l *Lessor) HasGuests(ctx context.Context, ns string, of Criteria, now leas
 		return has
 	}
 
-	finds := func(guests bool) bool {
-		found, err := l.Search(ctx, ns, SearchRequest{Criteria: of, Status: lease.Active, Guests: guests, Limit: 1}, now)
+	finds := func(anyHome bool) bool {
+		of.anyHome = anyHome
+		found, err := l.Search(ctx, ns, SearchRequest{Criteria: of, Status: lease.Active, Limit: 1}, now)
 		return err == nil && len(found.Leases) > 0
 	}
 	return finds(true) && !finds(false)

@@ -1,7 +1,6 @@
 package lessor
 
 import (
-	"cmp"
 	"context"
 	"net/url"
 	"slices"
@@ -12,9 +11,9 @@ import (
 )
 
 // SearchAcross is Search for several namespaces, which must be sorted by path. The order of IDs becomes that of namespaces, and then of
-// IDs. A mount or an auth method of the criteria need only exist in one of them. A login is matched by its names, wherever it took place.
+// IDs. A mount or an auth method of the criteria need only exist in one of them. A login without its namespace may have taken place in any.
 func (l *Lessor) SearchAcross(ctx context.Context, in []*fsm.Namespace, req SearchRequest, now lease.Time) (*SearchResult, error) {
-	req.Guests = true
+	req.anyHome = true
 	page, err := l.newPage(req, now)
 	if err != nil {
 		return nil, err
@@ -41,24 +40,23 @@ func (l *Lessor) resolveAcross(in []*fsm.Namespace, k Criteria) (map[string]*fsm
 	selections := make(map[string]*fsm.Selection, len(in))
 	var absence error
 
-	for _, ns := range in {
+	for i, ns := range in {
 		var s fsm.Selection
 		var err error
 		var absent bool
 		l.replica.Read(func(v *fsm.View) {
-			// A login that has leases here needs no auth method here.
-			rest, login := k, l.router.NamesIn(v, ns.ID).LoginOfLeases(k.Auth)
-			if login != (lease.Login{}) {
-				rest.Auth = ""
-			}
+			s.Criteria, s.Accessor, err = l.resolve(v, ns.ID, k)
+			absent = err != nil && l.namesAbsentMount(v, ns.ID, k)
 
-			s.Criteria, s.Accessor, err = l.resolve(v, ns.ID, rest)
-			s.Criteria.Login = cmp.Or(login, s.Criteria.Login)
-			absent = err != nil && l.namesAbsentMount(v, ns.ID, rest)
+			// Any name stands for a login above. One that finds nothing must not hide that its own namespace has no such method.
+			isAbove := s.Criteria.LoginNamespace != "" && s.Criteria.LoginNamespace != lease.NamespaceName(ns.Path)
+			if err == nil && i > 0 && isAbove {
+				absent = !v.MayHaveLeases(ns.ID, &s.Criteria)
+			}
 		})
 
 		switch {
-		case err == nil:
+		case err == nil && !absent:
 			selections[ns.ID] = &s
 		case !absent:
 			return nil, err
@@ -76,7 +74,7 @@ func (l *Lessor) resolveAcross(in []*fsm.Namespace, k Criteria) (map[string]*fsm
 // namesAbsentMount reports whether criteria name a mount or an auth method that a namespace does not have.
 func (l *Lessor) namesAbsentMount(v *fsm.View, ns string, k Criteria) bool {
 	names := l.router.NamesIn(v, ns)
-	return (k.Mount != "" && names.Mount(k.Mount) == nil) || (k.Auth != "" && names.Login(k.Auth) == lease.Login{})
+	return (k.Mount != "" && names.Mount(k.Mount) == nil) || (k.Auth != "" && names.LoginAt(names.CutHome(k.Auth)) == lease.Login{})
 }
 
 // byNamespace fills the page from one namespace after the other, each in the order of its IDs.

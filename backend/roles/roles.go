@@ -111,11 +111,6 @@ func CheckName(name string) error {
 // NormalName returns the canonical form of the role name in a login.
 func NormalName(name string) string { return lease.FoldName(name) }
 
-// DisplayName returns the prefix of the display names of a mount's tokens: "jwt" at auth/jwt/.
-func DisplayName(mount *lease.Mount) string {
-	return strings.ReplaceAll(strings.Trim(strings.TrimPrefix(mount.Path, "auth/"), "/"), "/", "-")
-}
-
 // Load returns the role with this name; nil if there is none.
 func (r Roles[T, R]) Load(store backend.Store, name string) (R, error) {
 	return r.items.Get(store, name)

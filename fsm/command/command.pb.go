@@ -3092,6 +3092,8 @@ type Criteria struct {
 	Address       string                 `protobuf:"bytes,8,opt,name=address,proto3" json:"address,omitempty"`                            // network of the client, such as 10.1.0.0/16
 	Label         string                 `protobuf:"bytes,9,opt,name=label,proto3" json:"label,omitempty"`                                // a label's key
 	LabelValue    string                 `protobuf:"bytes,10,opt,name=label_value,json=labelValue,proto3" json:"label_value,omitempty"`
+	AuthNamespace string                 `protobuf:"bytes,11,opt,name=auth_namespace,json=authNamespace,proto3" json:"auth_namespace,omitempty"` // name of the namespace of the login; level 16
+	Reach         uint32                 `protobuf:"varint,12,opt,name=reach,proto3" json:"reach,omitempty"`                                     // whether the names are also those of a holder, as lease.Reach; level 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3194,6 +3196,20 @@ func (x *Criteria) GetLabelValue() string {
 		return x.LabelValue
 	}
 	return ""
+}
+
+func (x *Criteria) GetAuthNamespace() string {
+	if x != nil {
+		return x.AuthNamespace
+	}
+	return ""
+}
+
+func (x *Criteria) GetReach() uint32 {
+	if x != nil {
+		return x.Reach
+	}
+	return 0
 }
 
 // RevokeFound revokes the leases of a namespace that match a search and that are older than this command.
@@ -3952,6 +3968,7 @@ type CreateToken struct {
 	Data          []byte                 `protobuf:"bytes,6,opt,name=data,proto3" json:"data,omitempty"`                                      // sealed, kept with the token's lease: what a wrapping token wraps
 	Address       []byte                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`                                // as in Grant
 	QuotaExempt   bool                   `protobuf:"varint,8,opt,name=quota_exempt,json=quotaExempt,proto3" json:"quota_exempt,omitempty"`    // the token may change quotas, or its creator may, so none refuses it
+	Creator       string                 `protobuf:"bytes,9,opt,name=creator,proto3" json:"creator,omitempty"`                                // for an orphan: hash of the token that creates it; level 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4040,6 +4057,13 @@ func (x *CreateToken) GetQuotaExempt() bool {
 		return x.QuotaExempt
 	}
 	return false
+}
+
+func (x *CreateToken) GetCreator() string {
+	if x != nil {
+		return x.Creator
+	}
+	return ""
 }
 
 type RenewToken struct {
@@ -6378,6 +6402,9 @@ type Requester struct {
 	Auth          string                 `protobuf:"bytes,3,opt,name=auth,proto3" json:"auth,omitempty"` // path of the auth method of its login
 	AuthRole      string                 `protobuf:"bytes,4,opt,name=auth_role,json=authRole,proto3" json:"auth_role,omitempty"`
 	AuthNamespace string                 `protobuf:"bytes,5,opt,name=auth_namespace,json=authNamespace,proto3" json:"auth_namespace,omitempty"` // name of the namespace of that login; from level 15
+	ExactName     bool                   `protobuf:"varint,6,opt,name=exact_name,json=exactName,proto3" json:"exact_name,omitempty"`            // as in Holder; this and the following from level 16
+	Inherited     *Holder                `protobuf:"bytes,7,opt,name=inherited,proto3" json:"inherited,omitempty"`                              // as Token.holder
+	Orphan        bool                   `protobuf:"varint,8,opt,name=orphan,proto3" json:"orphan,omitempty"`                                   // the token does not end with that holder
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6447,6 +6474,104 @@ func (x *Requester) GetAuthNamespace() string {
 	return ""
 }
 
+func (x *Requester) GetExactName() bool {
+	if x != nil {
+		return x.ExactName
+	}
+	return false
+}
+
+func (x *Requester) GetInherited() *Holder {
+	if x != nil {
+		return x.Inherited
+	}
+	return nil
+}
+
+func (x *Requester) GetOrphan() bool {
+	if x != nil {
+		return x.Orphan
+	}
+	return false
+}
+
+// Holder is the login that a token descends from, or who has created an orphan.
+type Holder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // its display name
+	Auth          string                 `protobuf:"bytes,2,opt,name=auth,proto3" json:"auth,omitempty"` // path of its auth method
+	AuthRole      string                 `protobuf:"bytes,3,opt,name=auth_role,json=authRole,proto3" json:"auth_role,omitempty"`
+	AuthNamespace string                 `protobuf:"bytes,4,opt,name=auth_namespace,json=authNamespace,proto3" json:"auth_namespace,omitempty"` // name of the namespace of the login
+	ExactName     bool                   `protobuf:"varint,5,opt,name=exact_name,json=exactName,proto3" json:"exact_name,omitempty"`            // its auth method tells names apart by case
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Holder) Reset() {
+	*x = Holder{}
+	mi := &file_command_proto_msgTypes[92]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Holder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Holder) ProtoMessage() {}
+
+func (x *Holder) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[92]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Holder.ProtoReflect.Descriptor instead.
+func (*Holder) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{92}
+}
+
+func (x *Holder) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Holder) GetAuth() string {
+	if x != nil {
+		return x.Auth
+	}
+	return ""
+}
+
+func (x *Holder) GetAuthRole() string {
+	if x != nil {
+		return x.AuthRole
+	}
+	return ""
+}
+
+func (x *Holder) GetAuthNamespace() string {
+	if x != nil {
+		return x.AuthNamespace
+	}
+	return ""
+}
+
+func (x *Holder) GetExactName() bool {
+	if x != nil {
+		return x.ExactName
+	}
+	return false
+}
+
 type Lease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -6480,7 +6605,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_command_proto_msgTypes[92]
+	mi := &file_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6492,7 +6617,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[92]
+	mi := &file_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6505,7 +6630,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{92}
+	return file_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Lease) GetId() string {
@@ -6694,7 +6819,7 @@ type Pair struct {
 
 func (x *Pair) Reset() {
 	*x = Pair{}
-	mi := &file_command_proto_msgTypes[93]
+	mi := &file_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6706,7 +6831,7 @@ func (x *Pair) String() string {
 func (*Pair) ProtoMessage() {}
 
 func (x *Pair) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[93]
+	mi := &file_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6719,7 +6844,7 @@ func (x *Pair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pair.ProtoReflect.Descriptor instead.
 func (*Pair) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{93}
+	return file_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Pair) GetKey() string {
@@ -6763,13 +6888,14 @@ type Token struct {
 	Identity        *TokenIdentity         `protobuf:"bytes,23,opt,name=identity,proto3" json:"identity,omitempty"`                     // level 9
 	Groups          *TokenGroups           `protobuf:"bytes,24,opt,name=groups,proto3" json:"groups,omitempty"`                         // level 13
 	InQuotas        bool                   `protobuf:"varint,25,opt,name=in_quotas,json=inQuotas,proto3" json:"in_quotas,omitempty"`    // a wrapping token that lease quotas count; level 15
+	Holder          *Holder                `protobuf:"bytes,26,opt,name=holder,proto3" json:"holder,omitempty"`                         // inherited from its parent or its creator; level 16
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_command_proto_msgTypes[94]
+	mi := &file_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6781,7 +6907,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[94]
+	mi := &file_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6794,7 +6920,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{94}
+	return file_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Token) GetHash() string {
@@ -6972,6 +7098,13 @@ func (x *Token) GetInQuotas() bool {
 	return false
 }
 
+func (x *Token) GetHolder() *Holder {
+	if x != nil {
+		return x.Holder
+	}
+	return nil
+}
+
 // TokenGroups has the groups of a login that its role has mapped, and the policies that they granted.
 type TokenGroups struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6983,7 +7116,7 @@ type TokenGroups struct {
 
 func (x *TokenGroups) Reset() {
 	*x = TokenGroups{}
-	mi := &file_command_proto_msgTypes[95]
+	mi := &file_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6995,7 +7128,7 @@ func (x *TokenGroups) String() string {
 func (*TokenGroups) ProtoMessage() {}
 
 func (x *TokenGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[95]
+	mi := &file_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7008,7 +7141,7 @@ func (x *TokenGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenGroups.ProtoReflect.Descriptor instead.
 func (*TokenGroups) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{95}
+	return file_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *TokenGroups) GetNames() []string {
@@ -7039,7 +7172,7 @@ type TokenIdentity struct {
 
 func (x *TokenIdentity) Reset() {
 	*x = TokenIdentity{}
-	mi := &file_command_proto_msgTypes[96]
+	mi := &file_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7051,7 +7184,7 @@ func (x *TokenIdentity) String() string {
 func (*TokenIdentity) ProtoMessage() {}
 
 func (x *TokenIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[96]
+	mi := &file_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7064,7 +7197,7 @@ func (x *TokenIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenIdentity.ProtoReflect.Descriptor instead.
 func (*TokenIdentity) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{96}
+	return file_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *TokenIdentity) GetMountId() string {
@@ -7119,7 +7252,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_command_proto_msgTypes[97]
+	mi := &file_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7131,7 +7264,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[97]
+	mi := &file_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7144,7 +7277,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{97}
+	return file_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Mount) GetSpec() *EnableMount {
@@ -7221,7 +7354,7 @@ type DownConnection struct {
 
 func (x *DownConnection) Reset() {
 	*x = DownConnection{}
-	mi := &file_command_proto_msgTypes[98]
+	mi := &file_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7233,7 +7366,7 @@ func (x *DownConnection) String() string {
 func (*DownConnection) ProtoMessage() {}
 
 func (x *DownConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[98]
+	mi := &file_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7246,7 +7379,7 @@ func (x *DownConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownConnection.ProtoReflect.Descriptor instead.
 func (*DownConnection) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{98}
+	return file_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *DownConnection) GetName() string {
@@ -7282,7 +7415,7 @@ type Frozen struct {
 
 func (x *Frozen) Reset() {
 	*x = Frozen{}
-	mi := &file_command_proto_msgTypes[99]
+	mi := &file_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7294,7 +7427,7 @@ func (x *Frozen) String() string {
 func (*Frozen) ProtoMessage() {}
 
 func (x *Frozen) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[99]
+	mi := &file_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7307,7 +7440,7 @@ func (x *Frozen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frozen.ProtoReflect.Descriptor instead.
 func (*Frozen) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{99}
+	return file_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Frozen) GetReason() string {
@@ -7345,7 +7478,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_command_proto_msgTypes[100]
+	mi := &file_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7357,7 +7490,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[100]
+	mi := &file_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7370,7 +7503,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{100}
+	return file_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Policy) GetNamespace() string {
@@ -7428,7 +7561,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_command_proto_msgTypes[101]
+	mi := &file_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7440,7 +7573,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[101]
+	mi := &file_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7453,7 +7586,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{101}
+	return file_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Entry) GetMountId() string {
@@ -7504,7 +7637,7 @@ type Namespace struct {
 
 func (x *Namespace) Reset() {
 	*x = Namespace{}
-	mi := &file_command_proto_msgTypes[102]
+	mi := &file_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7516,7 +7649,7 @@ func (x *Namespace) String() string {
 func (*Namespace) ProtoMessage() {}
 
 func (x *Namespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[102]
+	mi := &file_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7529,7 +7662,7 @@ func (x *Namespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Namespace.ProtoReflect.Descriptor instead.
 func (*Namespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{102}
+	return file_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Namespace) GetId() string {
@@ -7600,7 +7733,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_command_proto_msgTypes[103]
+	mi := &file_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7612,7 +7745,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[103]
+	mi := &file_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7625,7 +7758,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{103}
+	return file_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Job) GetId() uint64 {
@@ -7812,7 +7945,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_command_proto_msgTypes[104]
+	mi := &file_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7824,7 +7957,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[104]
+	mi := &file_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7837,7 +7970,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{104}
+	return file_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Node) GetSpec() *PutNode {
@@ -7859,7 +7992,7 @@ type JoinTokenRecord struct {
 
 func (x *JoinTokenRecord) Reset() {
 	*x = JoinTokenRecord{}
-	mi := &file_command_proto_msgTypes[105]
+	mi := &file_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7871,7 +8004,7 @@ func (x *JoinTokenRecord) String() string {
 func (*JoinTokenRecord) ProtoMessage() {}
 
 func (x *JoinTokenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[105]
+	mi := &file_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7884,7 +8017,7 @@ func (x *JoinTokenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinTokenRecord.ProtoReflect.Descriptor instead.
 func (*JoinTokenRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{105}
+	return file_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *JoinTokenRecord) GetNodeId() string {
@@ -7929,7 +8062,7 @@ type IdempotencyRecord struct {
 
 func (x *IdempotencyRecord) Reset() {
 	*x = IdempotencyRecord{}
-	mi := &file_command_proto_msgTypes[106]
+	mi := &file_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7941,7 +8074,7 @@ func (x *IdempotencyRecord) String() string {
 func (*IdempotencyRecord) ProtoMessage() {}
 
 func (x *IdempotencyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[106]
+	mi := &file_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7954,7 +8087,7 @@ func (x *IdempotencyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRecord.ProtoReflect.Descriptor instead.
 func (*IdempotencyRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{106}
+	return file_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *IdempotencyRecord) GetKey() []byte {
@@ -8013,7 +8146,7 @@ type Journal struct {
 
 func (x *Journal) Reset() {
 	*x = Journal{}
-	mi := &file_command_proto_msgTypes[107]
+	mi := &file_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8025,7 +8158,7 @@ func (x *Journal) String() string {
 func (*Journal) ProtoMessage() {}
 
 func (x *Journal) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[107]
+	mi := &file_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8038,7 +8171,7 @@ func (x *Journal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Journal.ProtoReflect.Descriptor instead.
 func (*Journal) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{107}
+	return file_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Journal) GetJournal() uint32 {
@@ -8090,7 +8223,7 @@ type Creator struct {
 
 func (x *Creator) Reset() {
 	*x = Creator{}
-	mi := &file_command_proto_msgTypes[108]
+	mi := &file_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8102,7 +8235,7 @@ func (x *Creator) String() string {
 func (*Creator) ProtoMessage() {}
 
 func (x *Creator) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[108]
+	mi := &file_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8115,7 +8248,7 @@ func (x *Creator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Creator.ProtoReflect.Descriptor instead.
 func (*Creator) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{108}
+	return file_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Creator) GetLeaseId() string {
@@ -8163,7 +8296,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_command_proto_msgTypes[109]
+	mi := &file_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8175,7 +8308,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[109]
+	mi := &file_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8188,7 +8321,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{109}
+	return file_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *AuditRecord) GetSpec() *PutAudit {
@@ -8218,7 +8351,7 @@ type LockCommon struct {
 
 func (x *LockCommon) Reset() {
 	*x = LockCommon{}
-	mi := &file_command_proto_msgTypes[110]
+	mi := &file_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8230,7 +8363,7 @@ func (x *LockCommon) String() string {
 func (*LockCommon) ProtoMessage() {}
 
 func (x *LockCommon) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[110]
+	mi := &file_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8243,7 +8376,7 @@ func (x *LockCommon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockCommon.ProtoReflect.Descriptor instead.
 func (*LockCommon) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{110}
+	return file_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *LockCommon) GetLastToken() uint64 {
@@ -8287,7 +8420,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_command_proto_msgTypes[111]
+	mi := &file_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8299,7 +8432,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[111]
+	mi := &file_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8312,7 +8445,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{111}
+	return file_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Lock) GetName() string {
@@ -8367,7 +8500,7 @@ type LockPlace struct {
 
 func (x *LockPlace) Reset() {
 	*x = LockPlace{}
-	mi := &file_command_proto_msgTypes[112]
+	mi := &file_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8379,7 +8512,7 @@ func (x *LockPlace) String() string {
 func (*LockPlace) ProtoMessage() {}
 
 func (x *LockPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[112]
+	mi := &file_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8392,7 +8525,7 @@ func (x *LockPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockPlace.ProtoReflect.Descriptor instead.
 func (*LockPlace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{112}
+	return file_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *LockPlace) GetSlot() uint32 {
@@ -8474,7 +8607,7 @@ type LockWaiter struct {
 
 func (x *LockWaiter) Reset() {
 	*x = LockWaiter{}
-	mi := &file_command_proto_msgTypes[113]
+	mi := &file_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8486,7 +8619,7 @@ func (x *LockWaiter) String() string {
 func (*LockWaiter) ProtoMessage() {}
 
 func (x *LockWaiter) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[113]
+	mi := &file_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8499,7 +8632,7 @@ func (x *LockWaiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWaiter.ProtoReflect.Descriptor instead.
 func (*LockWaiter) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{113}
+	return file_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *LockWaiter) GetName() string {
@@ -8572,7 +8705,7 @@ type CallProgress struct {
 
 func (x *CallProgress) Reset() {
 	*x = CallProgress{}
-	mi := &file_command_proto_msgTypes[114]
+	mi := &file_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8584,7 +8717,7 @@ func (x *CallProgress) String() string {
 func (*CallProgress) ProtoMessage() {}
 
 func (x *CallProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[114]
+	mi := &file_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8597,7 +8730,7 @@ func (x *CallProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallProgress.ProtoReflect.Descriptor instead.
 func (*CallProgress) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{114}
+	return file_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *CallProgress) GetLineage() string {
@@ -8645,7 +8778,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_command_proto_msgTypes[115]
+	mi := &file_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8657,7 +8790,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[115]
+	mi := &file_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8670,7 +8803,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{115}
+	return file_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Progress) GetItem() uint32 {
@@ -8747,7 +8880,7 @@ type Swapped struct {
 
 func (x *Swapped) Reset() {
 	*x = Swapped{}
-	mi := &file_command_proto_msgTypes[116]
+	mi := &file_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8759,7 +8892,7 @@ func (x *Swapped) String() string {
 func (*Swapped) ProtoMessage() {}
 
 func (x *Swapped) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[116]
+	mi := &file_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8772,7 +8905,7 @@ func (x *Swapped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Swapped.ProtoReflect.Descriptor instead.
 func (*Swapped) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{116}
+	return file_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Swapped) GetMountId() string {
@@ -8813,7 +8946,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_command_proto_msgTypes[117]
+	mi := &file_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8825,7 +8958,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[117]
+	mi := &file_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8838,7 +8971,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{117}
+	return file_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Outcome) GetNow() int64 {
@@ -8915,7 +9048,7 @@ type Cap struct {
 
 func (x *Cap) Reset() {
 	*x = Cap{}
-	mi := &file_command_proto_msgTypes[118]
+	mi := &file_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8927,7 +9060,7 @@ func (x *Cap) String() string {
 func (*Cap) ProtoMessage() {}
 
 func (x *Cap) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[118]
+	mi := &file_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8940,7 +9073,7 @@ func (x *Cap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cap.ProtoReflect.Descriptor instead.
 func (*Cap) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{118}
+	return file_command_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Cap) GetWanted() int64 {
@@ -8975,7 +9108,7 @@ type QuotaUse struct {
 
 func (x *QuotaUse) Reset() {
 	*x = QuotaUse{}
-	mi := &file_command_proto_msgTypes[119]
+	mi := &file_command_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8987,7 +9120,7 @@ func (x *QuotaUse) String() string {
 func (*QuotaUse) ProtoMessage() {}
 
 func (x *QuotaUse) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[119]
+	mi := &file_command_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9000,7 +9133,7 @@ func (x *QuotaUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaUse.ProtoReflect.Descriptor instead.
 func (*QuotaUse) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{119}
+	return file_command_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *QuotaUse) GetName() string {
@@ -9035,7 +9168,7 @@ type LockDelay struct {
 
 func (x *LockDelay) Reset() {
 	*x = LockDelay{}
-	mi := &file_command_proto_msgTypes[120]
+	mi := &file_command_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9047,7 +9180,7 @@ func (x *LockDelay) String() string {
 func (*LockDelay) ProtoMessage() {}
 
 func (x *LockDelay) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[120]
+	mi := &file_command_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9060,7 +9193,7 @@ func (x *LockDelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDelay.ProtoReflect.Descriptor instead.
 func (*LockDelay) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{120}
+	return file_command_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *LockDelay) GetName() string {
@@ -9317,7 +9450,7 @@ const file_command_proto_rawDesc = "" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\tR\x05value\x12\x18\n" +
 	"\adisplay\x18\x04 \x01(\tR\adisplay\x127\n" +
-	"\bcriteria\x18\x05 \x01(\v2\x1b.leasehold.command.CriteriaR\bcriteria\"\x8c\x02\n" +
+	"\bcriteria\x18\x05 \x01(\v2\x1b.leasehold.command.CriteriaR\bcriteria\"\xc9\x02\n" +
 	"\bCriteria\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x19\n" +
 	"\bmount_id\x18\x02 \x01(\tR\amountId\x12\x12\n" +
@@ -9330,7 +9463,9 @@ const file_command_proto_rawDesc = "" +
 	"\x05label\x18\t \x01(\tR\x05label\x12\x1f\n" +
 	"\vlabel_value\x18\n" +
 	" \x01(\tR\n" +
-	"labelValue\"\xc3\x01\n" +
+	"labelValue\x12%\n" +
+	"\x0eauth_namespace\x18\v \x01(\tR\rauthNamespace\x12\x14\n" +
+	"\x05reach\x18\f \x01(\rR\x05reach\"\xc3\x01\n" +
 	"\vRevokeFound\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x127\n" +
 	"\bcriteria\x18\x02 \x01(\v2\x1b.leasehold.command.CriteriaR\bcriteria\x12\x14\n" +
@@ -9393,7 +9528,7 @@ const file_command_proto_rawDesc = "" +
 	"\x05Sweep\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\x04R\x03job\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xf9\x01\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"\x93\x02\n" +
 	"\vCreateToken\x12.\n" +
 	"\x05token\x18\x01 \x01(\v2\x18.leasehold.command.TokenR\x05token\x12\x10\n" +
 	"\x03ttl\x18\x02 \x01(\x03R\x03ttl\x12#\n" +
@@ -9402,7 +9537,8 @@ const file_command_proto_rawDesc = "" +
 	"\amax_ttl\x18\x05 \x01(\x03R\x06maxTtl\x12\x12\n" +
 	"\x04data\x18\x06 \x01(\fR\x04data\x12\x18\n" +
 	"\aaddress\x18\a \x01(\fR\aaddress\x12!\n" +
-	"\fquota_exempt\x18\b \x01(\bR\vquotaExempt\"u\n" +
+	"\fquota_exempt\x18\b \x01(\bR\vquotaExempt\x12\x18\n" +
+	"\acreator\x18\t \x01(\tR\acreator\"u\n" +
 	"\n" +
 	"RenewToken\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\tR\x04hash\x12\x1c\n" +
@@ -9613,13 +9749,24 @@ const file_command_proto_rawDesc = "" +
 	"\x05paced\x18\v \x01(\bR\x05paced\x12\x14\n" +
 	"\x05waits\x18\f \x01(\x05R\x05waits\x12\x1f\n" +
 	"\vstill_valid\x18\r \x01(\bR\n" +
-	"stillValid\"\xa2\x01\n" +
+	"stillValid\"\x92\x02\n" +
 	"\tRequester\x12\x1a\n" +
 	"\baccessor\x18\x01 \x01(\tR\baccessor\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x12\n" +
 	"\x04auth\x18\x03 \x01(\tR\x04auth\x12\x1b\n" +
 	"\tauth_role\x18\x04 \x01(\tR\bauthRole\x12%\n" +
-	"\x0eauth_namespace\x18\x05 \x01(\tR\rauthNamespace\"\xb9\x05\n" +
+	"\x0eauth_namespace\x18\x05 \x01(\tR\rauthNamespace\x12\x1d\n" +
+	"\n" +
+	"exact_name\x18\x06 \x01(\bR\texactName\x127\n" +
+	"\tinherited\x18\a \x01(\v2\x19.leasehold.command.HolderR\tinherited\x12\x16\n" +
+	"\x06orphan\x18\b \x01(\bR\x06orphan\"\x93\x01\n" +
+	"\x06Holder\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04auth\x18\x02 \x01(\tR\x04auth\x12\x1b\n" +
+	"\tauth_role\x18\x03 \x01(\tR\bauthRole\x12%\n" +
+	"\x0eauth_namespace\x18\x04 \x01(\tR\rauthNamespace\x12\x1d\n" +
+	"\n" +
+	"exact_name\x18\x05 \x01(\bR\texactName\"\xb9\x05\n" +
 	"\x05Lease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -9655,7 +9802,7 @@ const file_command_proto_rawDesc = "" +
 	"connection\".\n" +
 	"\x04Pair\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\x91\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xc4\x06\n" +
 	"\x05Token\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\tR\x04hash\x12\x1a\n" +
 	"\baccessor\x18\x02 \x01(\tR\baccessor\x12\x1c\n" +
@@ -9685,7 +9832,8 @@ const file_command_proto_rawDesc = "" +
 	"auth_above\x18\x16 \x01(\rR\tauthAbove\x12<\n" +
 	"\bidentity\x18\x17 \x01(\v2 .leasehold.command.TokenIdentityR\bidentity\x126\n" +
 	"\x06groups\x18\x18 \x01(\v2\x1e.leasehold.command.TokenGroupsR\x06groups\x12\x1b\n" +
-	"\tin_quotas\x18\x19 \x01(\bR\binQuotas\"?\n" +
+	"\tin_quotas\x18\x19 \x01(\bR\binQuotas\x121\n" +
+	"\x06holder\x18\x1a \x01(\v2\x19.leasehold.command.HolderR\x06holder\"?\n" +
 	"\vTokenGroups\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x1a\n" +
 	"\bpolicies\x18\x02 \x03(\tR\bpolicies\"\xa7\x01\n" +
@@ -9886,7 +10034,7 @@ func file_command_proto_rawDescGZIP() []byte {
 	return file_command_proto_rawDescData
 }
 
-var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 126)
+var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 127)
 var file_command_proto_goTypes = []any{
 	(*Init)(nil),                 // 0: leasehold.command.Init
 	(*Epoch)(nil),                // 1: leasehold.command.Epoch
@@ -9980,46 +10128,47 @@ var file_command_proto_goTypes = []any{
 	(*Provenance)(nil),           // 89: leasehold.command.Provenance
 	(*Ending)(nil),               // 90: leasehold.command.Ending
 	(*Requester)(nil),            // 91: leasehold.command.Requester
-	(*Lease)(nil),                // 92: leasehold.command.Lease
-	(*Pair)(nil),                 // 93: leasehold.command.Pair
-	(*Token)(nil),                // 94: leasehold.command.Token
-	(*TokenGroups)(nil),          // 95: leasehold.command.TokenGroups
-	(*TokenIdentity)(nil),        // 96: leasehold.command.TokenIdentity
-	(*Mount)(nil),                // 97: leasehold.command.Mount
-	(*DownConnection)(nil),       // 98: leasehold.command.DownConnection
-	(*Frozen)(nil),               // 99: leasehold.command.Frozen
-	(*Policy)(nil),               // 100: leasehold.command.Policy
-	(*Entry)(nil),                // 101: leasehold.command.Entry
-	(*Namespace)(nil),            // 102: leasehold.command.Namespace
-	(*Job)(nil),                  // 103: leasehold.command.Job
-	(*Node)(nil),                 // 104: leasehold.command.Node
-	(*JoinTokenRecord)(nil),      // 105: leasehold.command.JoinTokenRecord
-	(*IdempotencyRecord)(nil),    // 106: leasehold.command.IdempotencyRecord
-	(*Journal)(nil),              // 107: leasehold.command.Journal
-	(*Creator)(nil),              // 108: leasehold.command.Creator
-	(*AuditRecord)(nil),          // 109: leasehold.command.AuditRecord
-	(*LockCommon)(nil),           // 110: leasehold.command.LockCommon
-	(*Lock)(nil),                 // 111: leasehold.command.Lock
-	(*LockPlace)(nil),            // 112: leasehold.command.LockPlace
-	(*LockWaiter)(nil),           // 113: leasehold.command.LockWaiter
-	(*CallProgress)(nil),         // 114: leasehold.command.CallProgress
-	(*Progress)(nil),             // 115: leasehold.command.Progress
-	(*Swapped)(nil),              // 116: leasehold.command.Swapped
-	(*Outcome)(nil),              // 117: leasehold.command.Outcome
-	(*Cap)(nil),                  // 118: leasehold.command.Cap
-	(*QuotaUse)(nil),             // 119: leasehold.command.QuotaUse
-	(*LockDelay)(nil),            // 120: leasehold.command.LockDelay
-	nil,                          // 121: leasehold.command.Grant.LabelsEntry
-	nil,                          // 122: leasehold.command.EnableMount.OptionsEntry
-	nil,                          // 123: leasehold.command.TuneMount.OptionsEntry
-	nil,                          // 124: leasehold.command.PutNamespace.MetadataEntry
-	nil,                          // 125: leasehold.command.PutAudit.OptionsEntry
+	(*Holder)(nil),               // 92: leasehold.command.Holder
+	(*Lease)(nil),                // 93: leasehold.command.Lease
+	(*Pair)(nil),                 // 94: leasehold.command.Pair
+	(*Token)(nil),                // 95: leasehold.command.Token
+	(*TokenGroups)(nil),          // 96: leasehold.command.TokenGroups
+	(*TokenIdentity)(nil),        // 97: leasehold.command.TokenIdentity
+	(*Mount)(nil),                // 98: leasehold.command.Mount
+	(*DownConnection)(nil),       // 99: leasehold.command.DownConnection
+	(*Frozen)(nil),               // 100: leasehold.command.Frozen
+	(*Policy)(nil),               // 101: leasehold.command.Policy
+	(*Entry)(nil),                // 102: leasehold.command.Entry
+	(*Namespace)(nil),            // 103: leasehold.command.Namespace
+	(*Job)(nil),                  // 104: leasehold.command.Job
+	(*Node)(nil),                 // 105: leasehold.command.Node
+	(*JoinTokenRecord)(nil),      // 106: leasehold.command.JoinTokenRecord
+	(*IdempotencyRecord)(nil),    // 107: leasehold.command.IdempotencyRecord
+	(*Journal)(nil),              // 108: leasehold.command.Journal
+	(*Creator)(nil),              // 109: leasehold.command.Creator
+	(*AuditRecord)(nil),          // 110: leasehold.command.AuditRecord
+	(*LockCommon)(nil),           // 111: leasehold.command.LockCommon
+	(*Lock)(nil),                 // 112: leasehold.command.Lock
+	(*LockPlace)(nil),            // 113: leasehold.command.LockPlace
+	(*LockWaiter)(nil),           // 114: leasehold.command.LockWaiter
+	(*CallProgress)(nil),         // 115: leasehold.command.CallProgress
+	(*Progress)(nil),             // 116: leasehold.command.Progress
+	(*Swapped)(nil),              // 117: leasehold.command.Swapped
+	(*Outcome)(nil),              // 118: leasehold.command.Outcome
+	(*Cap)(nil),                  // 119: leasehold.command.Cap
+	(*QuotaUse)(nil),             // 120: leasehold.command.QuotaUse
+	(*LockDelay)(nil),            // 121: leasehold.command.LockDelay
+	nil,                          // 122: leasehold.command.Grant.LabelsEntry
+	nil,                          // 123: leasehold.command.EnableMount.OptionsEntry
+	nil,                          // 124: leasehold.command.TuneMount.OptionsEntry
+	nil,                          // 125: leasehold.command.PutNamespace.MetadataEntry
+	nil,                          // 126: leasehold.command.PutAudit.OptionsEntry
 }
 var file_command_proto_depIdxs = []int32{
-	94,  // 0: leasehold.command.Init.root:type_name -> leasehold.command.Token
+	95,  // 0: leasehold.command.Init.root:type_name -> leasehold.command.Token
 	68,  // 1: leasehold.command.Init.token_mount:type_name -> leasehold.command.EnableMount
 	23,  // 2: leasehold.command.Reseal.values:type_name -> leasehold.command.Resealed
-	121, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
+	122, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
 	26,  // 4: leasehold.command.Grant.idempotency:type_name -> leasehold.command.Idempotency
 	25,  // 5: leasehold.command.Issue.grant:type_name -> leasehold.command.Grant
 	25,  // 6: leasehold.command.Reserve.grant:type_name -> leasehold.command.Grant
@@ -10032,17 +10181,17 @@ var file_command_proto_depIdxs = []int32{
 	54,  // 13: leasehold.command.SetQuotaConfig.exempt_paths:type_name -> leasehold.command.Paths
 	54,  // 14: leasehold.command.SetQuotaConfig.absolute_exempt_paths:type_name -> leasehold.command.Paths
 	46,  // 15: leasehold.command.OpenJob.selector:type_name -> leasehold.command.Selector
-	94,  // 16: leasehold.command.CreateToken.token:type_name -> leasehold.command.Token
+	95,  // 16: leasehold.command.CreateToken.token:type_name -> leasehold.command.Token
 	34,  // 17: leasehold.command.RenewToken.limits:type_name -> leasehold.command.RoleLimits
 	63,  // 18: leasehold.command.PutPolicy.templates:type_name -> leasehold.command.PolicyTemplates
-	122, // 19: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
+	123, // 19: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
 	67,  // 20: leasehold.command.EnableMount.config:type_name -> leasehold.command.MountConfig
-	123, // 21: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
+	124, // 21: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
 	67,  // 22: leasehold.command.TuneMount.config:type_name -> leasehold.command.MountConfig
-	124, // 23: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
+	125, // 23: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
 	79,  // 24: leasehold.command.CreateNamespace.namespace:type_name -> leasehold.command.PutNamespace
 	68,  // 25: leasehold.command.CreateNamespace.token_mount:type_name -> leasehold.command.EnableMount
-	125, // 26: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
+	126, // 26: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
 	87,  // 27: leasehold.command.Header.restore_hold:type_name -> leasehold.command.RestoreHold
 	86,  // 28: leasehold.command.Header.seal_change:type_name -> leasehold.command.SealChange
 	7,   // 29: leasehold.command.Header.identity:type_name -> leasehold.command.Identify
@@ -10051,37 +10200,39 @@ var file_command_proto_depIdxs = []int32{
 	8,   // 32: leasehold.command.RestoreHold.source_members:type_name -> leasehold.command.PutNode
 	88,  // 33: leasehold.command.RestoreHold.extension:type_name -> leasehold.command.Extension
 	91,  // 34: leasehold.command.Ending.requester:type_name -> leasehold.command.Requester
-	93,  // 35: leasehold.command.Lease.labels:type_name -> leasehold.command.Pair
-	90,  // 36: leasehold.command.Lease.ending:type_name -> leasehold.command.Ending
-	93,  // 37: leasehold.command.Token.meta:type_name -> leasehold.command.Pair
-	96,  // 38: leasehold.command.Token.identity:type_name -> leasehold.command.TokenIdentity
-	95,  // 39: leasehold.command.Token.groups:type_name -> leasehold.command.TokenGroups
-	93,  // 40: leasehold.command.TokenIdentity.meta:type_name -> leasehold.command.Pair
-	68,  // 41: leasehold.command.Mount.spec:type_name -> leasehold.command.EnableMount
-	93,  // 42: leasehold.command.Mount.options:type_name -> leasehold.command.Pair
-	99,  // 43: leasehold.command.Mount.frozen:type_name -> leasehold.command.Frozen
-	98,  // 44: leasehold.command.Mount.down_connections:type_name -> leasehold.command.DownConnection
-	93,  // 45: leasehold.command.Namespace.metadata:type_name -> leasehold.command.Pair
-	46,  // 46: leasehold.command.Job.selector:type_name -> leasehold.command.Selector
-	8,   // 47: leasehold.command.Node.spec:type_name -> leasehold.command.PutNode
-	83,  // 48: leasehold.command.AuditRecord.spec:type_name -> leasehold.command.PutAudit
-	93,  // 49: leasehold.command.AuditRecord.options:type_name -> leasehold.command.Pair
-	112, // 50: leasehold.command.Lock.places:type_name -> leasehold.command.LockPlace
-	42,  // 51: leasehold.command.LockWaiter.request:type_name -> leasehold.command.Acquire
-	93,  // 52: leasehold.command.LockWaiter.labels:type_name -> leasehold.command.Pair
-	115, // 53: leasehold.command.CallProgress.items:type_name -> leasehold.command.Progress
-	94,  // 54: leasehold.command.Progress.used:type_name -> leasehold.command.Token
-	116, // 55: leasehold.command.Progress.swapped:type_name -> leasehold.command.Swapped
-	117, // 56: leasehold.command.Progress.done:type_name -> leasehold.command.Outcome
-	92,  // 57: leasehold.command.Outcome.lease:type_name -> leasehold.command.Lease
-	94,  // 58: leasehold.command.Outcome.token:type_name -> leasehold.command.Token
-	118, // 59: leasehold.command.Outcome.cap:type_name -> leasehold.command.Cap
-	119, // 60: leasehold.command.Outcome.quotas:type_name -> leasehold.command.QuotaUse
-	61,  // [61:61] is the sub-list for method output_type
-	61,  // [61:61] is the sub-list for method input_type
-	61,  // [61:61] is the sub-list for extension type_name
-	61,  // [61:61] is the sub-list for extension extendee
-	0,   // [0:61] is the sub-list for field type_name
+	92,  // 35: leasehold.command.Requester.inherited:type_name -> leasehold.command.Holder
+	94,  // 36: leasehold.command.Lease.labels:type_name -> leasehold.command.Pair
+	90,  // 37: leasehold.command.Lease.ending:type_name -> leasehold.command.Ending
+	94,  // 38: leasehold.command.Token.meta:type_name -> leasehold.command.Pair
+	97,  // 39: leasehold.command.Token.identity:type_name -> leasehold.command.TokenIdentity
+	96,  // 40: leasehold.command.Token.groups:type_name -> leasehold.command.TokenGroups
+	92,  // 41: leasehold.command.Token.holder:type_name -> leasehold.command.Holder
+	94,  // 42: leasehold.command.TokenIdentity.meta:type_name -> leasehold.command.Pair
+	68,  // 43: leasehold.command.Mount.spec:type_name -> leasehold.command.EnableMount
+	94,  // 44: leasehold.command.Mount.options:type_name -> leasehold.command.Pair
+	100, // 45: leasehold.command.Mount.frozen:type_name -> leasehold.command.Frozen
+	99,  // 46: leasehold.command.Mount.down_connections:type_name -> leasehold.command.DownConnection
+	94,  // 47: leasehold.command.Namespace.metadata:type_name -> leasehold.command.Pair
+	46,  // 48: leasehold.command.Job.selector:type_name -> leasehold.command.Selector
+	8,   // 49: leasehold.command.Node.spec:type_name -> leasehold.command.PutNode
+	83,  // 50: leasehold.command.AuditRecord.spec:type_name -> leasehold.command.PutAudit
+	94,  // 51: leasehold.command.AuditRecord.options:type_name -> leasehold.command.Pair
+	113, // 52: leasehold.command.Lock.places:type_name -> leasehold.command.LockPlace
+	42,  // 53: leasehold.command.LockWaiter.request:type_name -> leasehold.command.Acquire
+	94,  // 54: leasehold.command.LockWaiter.labels:type_name -> leasehold.command.Pair
+	116, // 55: leasehold.command.CallProgress.items:type_name -> leasehold.command.Progress
+	95,  // 56: leasehold.command.Progress.used:type_name -> leasehold.command.Token
+	117, // 57: leasehold.command.Progress.swapped:type_name -> leasehold.command.Swapped
+	118, // 58: leasehold.command.Progress.done:type_name -> leasehold.command.Outcome
+	93,  // 59: leasehold.command.Outcome.lease:type_name -> leasehold.command.Lease
+	95,  // 60: leasehold.command.Outcome.token:type_name -> leasehold.command.Token
+	119, // 61: leasehold.command.Outcome.cap:type_name -> leasehold.command.Cap
+	120, // 62: leasehold.command.Outcome.quotas:type_name -> leasehold.command.QuotaUse
+	63,  // [63:63] is the sub-list for method output_type
+	63,  // [63:63] is the sub-list for method input_type
+	63,  // [63:63] is the sub-list for extension type_name
+	63,  // [63:63] is the sub-list for extension extendee
+	0,   // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -10090,14 +10241,14 @@ func file_command_proto_init() {
 		return
 	}
 	file_command_proto_msgTypes[53].OneofWrappers = []any{}
-	file_command_proto_msgTypes[115].OneofWrappers = []any{}
+	file_command_proto_msgTypes[116].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_command_proto_rawDesc), len(file_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   126,
+			NumMessages:   127,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

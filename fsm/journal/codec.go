@@ -22,8 +22,38 @@ const (
 	textAddress
 	textCause
 	textError
-	sharedTexts // the number of these fields
+	usualTexts // the number of fields that every record has
 )
+
+// The shared texts that a record has only if a flag says so.
+const (
+	textHolderName = usualTexts + iota
+	textHolderAuth
+	textHolderRole
+	textHolderNamespace
+	textUsername // the part before the beginning of the lease ID's random part
+	sharedTexts  // the number of all fields
+)
+
+// The flags of a record, which hold its booleans and say which optional parts it has.
+const (
+	flagPlain = 1 << iota
+	flagToken
+	flagWarned
+	flagDigest
+	flagExactName
+	flagOrphan
+	flagInherited
+	flagUsername
+)
+
+// bitIf returns bit if set is true, and 0 otherwise.
+func bitIf(set bool, bit byte) byte {
+	if set {
+		return bit
+	}
+	return 0
+}
 
 // beforeLoginNamespace joins the namespace of a login to the path of its auth method, which has no control characters. With a field of its
 // own, releases up to feature level 11 would call a snapshot damaged, because they read its records before they check its level.
@@ -109,25 +139,11 @@ func appendTime(buf []byte, t, base lease.Time) []byte {
 
 // append writes a record. decoder.record reads the fields in the same order.
 func (e *encoder) append(buf []byte, r *Record) []byte {
-	// The flags hold the booleans, and whether the digest of a name follows.
-	var flags byte
-	if r.Plain {
-		flags |= 1
-	}
-	if r.Token {
-		flags |= 2
-	}
-	if r.Warned {
-		flags |= 4
-	}
-	var name []byte
-	if r.Name != (NameDigest{}) {
-		flags |= 8
-		name = r.Name[:]
-	}
-
+	flags := flagsOf(r)
 	buf = append(buf, byte(r.Kind), flags)
-	buf = append(buf, name...)
+	if flags&flagDigest != 0 {
+		buf = append(buf, r.Name[:]...)
+	}
 	buf = binary.AppendUvarint(buf, r.Seq)
 	buf = binary.AppendUvarint(buf, uint64(r.Time))
 
@@ -137,7 +153,7 @@ func (e *encoder) append(buf []byte, r *Record) []byte {
 		e.address, e.bytes = r.From.Address, string(r.From.Address.AsSlice())
 	}
 
-	for field, s := range [sharedTexts]string{
+	for field, s := range [usualTexts]string{
 		textDirectory: r.ID[:cut], textNamespace: r.Namespace, textMount: r.Mount, textRole: r.Role,
 		textAccessor: r.From.Accessor, textDisplayName: r.From.DisplayName, textAuth: e.authText(&r.From), textAuthRole: r.From.Role,
 		textAddress: e.bytes, textCause: string(r.Cause), textError: r.Error,
@@ -150,7 +166,44 @@ func (e *encoder) append(buf []byte, r *Record) []byte {
 		buf = appendTime(buf, t, r.Time)
 	}
 	buf = binary.AppendUvarint(buf, uint64(r.Renewals))
-	return binary.AppendUvarint(buf, uint64(r.Attempts))
+	buf = binary.AppendUvarint(buf, uint64(r.Attempts))
+
+	if flags&flagInherited != 0 {
+		buf = e.holder(buf, &r.From.Inherited)
+	}
+	if flags&flagUsername != 0 {
+		buf = e.username(buf, r.Username, r.ID[cut:])
+	}
+	return buf
+}
+
+// flagsOf returns the flags of a record.
+func flagsOf(r *Record) byte {
+	flags := bitIf(r.Plain, flagPlain) | bitIf(r.Token, flagToken) | bitIf(r.Warned, flagWarned)
+	flags |= bitIf(r.From.ExactName, flagExactName) | bitIf(r.From.Orphan, flagOrphan)
+	flags |= bitIf(r.Name != NameDigest{}, flagDigest) | bitIf(r.Username != "", flagUsername)
+	return flags | bitIf(r.From.Inherited != lease.Holder{}, flagInherited)
+}
+
+// holder writes the holder that a requester has inherited.
+func (e *encoder) holder(buf []byte, h *lease.Holder) []byte {
+	buf = e.text(buf, textHolderName, h.Name)
+	buf = e.text(buf, textHolderAuth, h.Auth)
+	buf = e.text(buf, textHolderRole, h.Role)
+	buf = e.text(buf, textHolderNamespace, h.Namespace)
+	return append(buf, bitIf(h.ExactName, 1))
+}
+
+// username writes the name of a credential. Most names end in the beginning of random, the last segment of their lease's ID, and share the
+// rest with many others. So only the length of that end is written.
+func (e *encoder) username(buf []byte, name, random string) []byte {
+	n := min(len(name), len(random))
+	for !strings.HasSuffix(name, random[:n]) {
+		n--
+	}
+
+	buf = e.text(buf, textUsername, name[:len(name)-n])
+	return binary.AppendUvarint(buf, uint64(n))
 }
 
 // errDamaged is the error for bytes that no encoder has written.
@@ -228,8 +281,10 @@ func (d *decoder) record(number uint64) Record {
 	}
 
 	// The first two bytes are the kind and the flags.
-	r := Record{Number: number, Kind: Kind(head[0]), Plain: head[1]&1 != 0, Token: head[1]&2 != 0, Warned: head[1]&4 != 0}
-	if head[1]&8 != 0 {
+	flags := head[1]
+	r := Record{Number: number, Kind: Kind(head[0]), Plain: flags&flagPlain != 0, Token: flags&flagToken != 0, Warned: flags&flagWarned != 0}
+	r.From.ExactName, r.From.Orphan = flags&flagExactName != 0, flags&flagOrphan != 0
+	if flags&flagDigest != 0 {
 		copy(r.Name[:], d.take(uint64(len(r.Name))))
 	}
 
@@ -244,7 +299,31 @@ func (d *decoder) record(number uint64) Record {
 
 	r.Issued, r.Expires, r.LastRenewal, r.Ended = d.time(r.Time), d.time(r.Time), d.time(r.Time), d.time(r.Time)
 	r.Renewals, r.Attempts = uint32(d.number()), uint32(d.number())
+
+	if flags&flagInherited != 0 {
+		r.From.Inherited = d.holder()
+	}
+	if flags&flagUsername != 0 {
+		r.Username = d.username(r.ID[len(directory):])
+	}
 	return r
+}
+
+// holder reads what encoder.holder has written.
+func (d *decoder) holder() (h lease.Holder) {
+	h.Name, h.Auth, h.Role, h.Namespace = d.text(), d.text(), d.text(), d.text()
+	h.ExactName = d.number() != 0
+	return h
+}
+
+// username reads what encoder.username has written.
+func (d *decoder) username(random string) string {
+	beginning, n := d.text(), d.number()
+	if n > uint64(len(random)) {
+		d.rest, d.err = "", errDamaged
+		return ""
+	}
+	return beginning + random[:n]
 }
 
 // each calls fn with the records of a part until it returns false. If enc is not nil and all records were read, enc learns the part's

@@ -49,6 +49,15 @@ func TestRecordsComeBackAsTheyWere(t *testing.T) {
 		want = append(want, sample(n))
 	}
 
+	// A name may end in any part of its lease's ID, or in none.
+	for n, name := range []string{"v-app-lease00", "v-app-lease0000001", "v_app_LEASE", "lease", "é"} {
+		r := sample(n)
+		r.Username, r.From.ExactName, r.From.Orphan = name, n%2 == 0, n%3 == 0
+		r.From.Inherited = lease.Holder{Name: "oidc-ann", Login: lease.Login{Auth: "auth/oidc/", Role: "staff"}, Namespace: "root"}
+		r.From.Inherited.ExactName = n%2 == 1
+		want = append(want, r)
+	}
+
 	for i := range want {
 		if got := j.Append(&want[i]); got != uint64(i+1) {
 			t.Fatalf("record %d got the number %d", i+1, got)

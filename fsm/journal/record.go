@@ -54,7 +54,8 @@ type Record struct {
 	From      lease.Origin // who requested the lease, and from where
 	Plain     bool         // it is a lease.Plain: a secret without a credential at a target
 	Token     bool         // it is the lease of a token
-	Name      NameDigest   // the digest of the credential's name at its target; only in the history, and zero if unknown
+	Username  string       // the credential's name at its target; only in the history
+	Name      NameDigest   // the digest of that name, which older records have in its place
 
 	Issued      lease.Time
 	Expires     lease.Time // when the lease expires; zero if it never does
@@ -68,7 +69,7 @@ type Record struct {
 	Warned   bool        // Error is the warning of the attempt that succeeded
 }
 
-// NameDigest is a short hash of a lease's external name. The name itself would take about as much room as the rest of a record.
+// NameDigest is a short hash of a lease's external name.
 type NameDigest [8]byte
 
 // DigestOf returns the digest of an external name.

@@ -64,6 +64,13 @@ func Requester(f lease.Origin) *client.Requester {
 	if f.Address.IsValid() {
 		r.Address = f.Address.String()
 	}
+
+	if holder := f.Holder(); holder.IsKnown() {
+		r.Holder = holder.Name
+	}
+	if by := f.Inherited; f.Orphan {
+		r.Creator = &client.Creator{DisplayName: by.Name, Auth: by.Auth, AuthRole: by.Role, AuthNamespace: by.Namespace}
+	}
 	return r
 }
 
@@ -109,7 +116,8 @@ func Seconds(d time.Duration) int64 {
 func Groups(groups []lessor.Group) []client.GroupStats {
 	out := make([]client.GroupStats, len(groups))
 	for i, g := range groups {
-		out[i] = client.GroupStats{Key: g.Key, Mount: g.Mount, Total: g.Tally.Total(), Active: g.Tally.Of(lease.Active),
+		out[i] = client.GroupStats{Key: g.Key, Mount: g.Mount, Auth: g.Auth, AuthNamespace: g.AuthNamespace,
+			Total: g.Tally.Total(), Active: g.Tally.Of(lease.Active),
 			Pending: g.Tally.Of(lease.Pending), Revoking: g.Tally.Of(lease.Revoking), Irrevocable: g.Tally.Of(lease.Irrevocable)}
 	}
 	return out

@@ -45,8 +45,8 @@ var (
 		param.Path("mount", "The path of the leases' mount."),
 		param.Text("role", "The role of the leases."),
 		param.Text("accessor", "The accessor of the token that requested them."),
-		param.Text("display_name", "The display name of that token."),
-		param.Path("auth", "The login of that token: its mount, or its mount and role."),
+		param.Text("display_name", "The display name of their holder, or of that token."),
+		param.Path("auth", "The holder's login: its mount, or its mount and role, optionally after its namespace: root/auth/oidc."),
 		param.LoginRole("auth_role", "The role of that login."),
 		param.Network("address", "The address of the client, or its network."),
 	}
@@ -80,7 +80,7 @@ func (h *eventHandlers) watch(c route.Call) (route.Response, error) {
 	in := c.Reader()
 	s := &eventStream{h: h, viewer: h.viewer(c), types: make(map[string]bool)}
 	s.readTypes(in)
-	s.filter = readEventFilter(c)
+	s.filter = readEventFilter(c, false)
 
 	// An Ahead of 0 tells the feed not to look for expiring leases.
 	s.options.Ahead = in.Duration("ahead")
@@ -167,8 +167,8 @@ func (s *eventStream) readTypes(in *field.Reader) {
 	}
 }
 
-// readEventFilter reads the parameters that select leases.
-func readEventFilter(c route.Call) events.Filter {
+// readEventFilter reads the parameters that select leases. across means that the call covers the namespaces below too.
+func readEventFilter(c route.Call, across bool) events.Filter {
 	in := c.Reader()
 	f := events.Filter{Prefix: in.String("prefix"), Mount: in.String("mount"), Role: in.String("role"), Accessor: in.String("accessor"),
 		DisplayName: in.String("display_name"), Auth: in.String("auth"), AuthRole: in.String("auth_role")}
@@ -181,7 +181,12 @@ func readEventFilter(c route.Call) events.Filter {
 
 	// The names are converted to the spelling in which the records have them.
 	c.ReadNames(func(n engines.Names) {
-		f.Prefix, f.Mount, f.DisplayName = n.Prefix(f.Prefix), n.MountPath(f.Mount), n.DisplayName(f.DisplayName)
+		f.Prefix, f.Mount = n.Prefix(f.Prefix), n.MountPath(f.Mount)
+
+		// As in a search of one namespace, the path of one of its auth methods means that method, and no other with this path above.
+		if f.AuthNamespace, f.Auth = n.CutHome(f.Auth); f.AuthNamespace == "" && f.Auth != "" && !across {
+			f.AuthNamespace = n.HomeOf(n.Login(f.Auth))
+		}
 	})
 	return f.Clean()
 }
@@ -204,6 +209,7 @@ func describeRecord(r *journal.Record, kind string) client.LeaseEvent {
 	}
 
 	e.LeaseID, e.Requester, e.IssueTime, e.ExpireTime = r.ID, describe.Requester(r.From), describe.Time(r.Issued), describe.Time(r.Expires)
+	e.Username = r.Username
 	e.LastRenewal, e.Renewals = describe.Time(r.LastRenewal), int(r.Renewals)
 	e.Cause, e.EndTime, e.Attempts, e.RevokeError = string(r.Cause), describe.Time(r.Ended), int(r.Attempts), r.Error
 

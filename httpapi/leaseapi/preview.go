@@ -10,7 +10,7 @@ import (
 // parameter preview, and revoke.
 func (h *leaseHandlers) previewRevocation(c route.Call) (route.Response, error) {
 	in := c.Reader()
-	of := criteriaOf(in)
+	of := criteriaToRevoke(in)
 	param.RefuseEmpty(c, "nothing was previewed", criteriaFields...)
 	if err := in.Err(); err != nil {
 		return route.Response{}, err

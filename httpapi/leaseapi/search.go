@@ -25,8 +25,8 @@ var (
 		param.Path("mount", "The mount of the leases, by its path or accessor."),
 		param.Text("role", "The role of the leases."),
 		param.Text("accessor", "The accessor of the token that requested them."),
-		param.Text("display_name", "The display name of that token."),
-		param.Path("auth", "The auth method of the requester's login, with or without its role: kubernetes/builds."),
+		param.Text("display_name", "The display name of their holder, or of that token."),
+		param.Path("auth", "The auth method of the holder's login, optionally with its namespace and its role: root/auth/oidc/staff."),
 		param.Network("address", "The IP address of the requester, or a network."),
 		{Name: "label", Kind: field.Text, Canonical: canonicalLabel, Help: "A label of the leases: key:value."},
 	}
@@ -43,8 +43,10 @@ var (
 			Help: "The fields to return; default: all but namespace, engine, username and end_time."},
 		param.Text("format", "json, ndjson or csv."),
 		param.ChildNamespaces)...)
-	previewFields      = field.NewTable(criteriaFields...)
-	revokeSearchFields = field.NewTable(append(slices.Clone(criteriaFields), syncField,
+	orphansField = param.Flag("include_orphans",
+		"With display_name or auth: also end the holder's orphan tokens and their leases, which otherwise stay.")
+	previewFields      = field.NewTable(append(slices.Clone(criteriaFields), orphansField)...)
+	revokeSearchFields = field.NewTable(append(slices.Clone(criteriaFields), orphansField, syncField,
 		param.Number("at_most",
 			"The maximum number of leases to revoke. If there are more, none is revoked. 0: no limit."))...).Named("RevokeSearch")
 )
@@ -63,6 +65,13 @@ const heldPerLease = 256
 func criteriaOf(in *field.Reader) lessor.Criteria {
 	return lessor.Criteria{Prefix: in.String("prefix"), Mount: in.String("mount"), Role: in.String("role"), Accessor: in.String("accessor"),
 		DisplayName: in.String("display_name"), Auth: in.String("auth"), Address: in.String("address"), Label: in.String("label")}
+}
+
+// criteriaToRevoke reads the criteria of a revocation or its preview.
+func criteriaToRevoke(in *field.Reader) lessor.Criteria {
+	k := criteriaOf(in)
+	k.Orphans = in.Bool(orphansField.Name, false)
+	return k
 }
 
 // choice reads a parameter that must have one of the given values, ignoring case. It returns the index of the value, and 0 if the
@@ -104,6 +113,9 @@ func readSearch(c route.Call, format string) lessor.SearchRequest {
 		IssuedAfter: timeOf(in, "issued_after", c.Now()), IssuedBefore: timeOf(in, "issued_before", c.Now()),
 		ExpiresAfter: timeOf(in, "expires_after", c.Now()), ExpiresBefore: timeOf(in, "expires_before", c.Now()),
 		After: in.String("after"), Limit: limit}
+
+	// A holder's orphans are listed, although a revocation spares them unless it is asked.
+	req.Orphans = req.DisplayName != "" || req.Auth != ""
 
 	// "ended" is not a status of its own. It follows the last one in leaseStatuses.
 	if req.Status > lease.Irrevocable {
@@ -209,52 +221,6 @@ func describeFound(f *lessor.FoundLease, now lease.Time) *client.FoundLease {
 		d.Cause, d.Attempts, d.NextAttempt, d.RevokeError = string(e.Cause), e.Attempts, describe.Time(e.NextAttempt), e.Error
 	}
 	return d
-}
-
-// revokeFound serves sys/leases/revoke-search.
-func (h *leaseHandlers) revokeFound(c route.Call) (route.Response, error) {
-	in := c.Reader()
-	k, how := criteriaOf(in), lessor.FoundOptions{Sync: in.Bool("sync", false), AtMost: in.Int("at_most", 0), Earlier: c.Earlier()}
-
-	// An empty value must not widen the revocation. But if there are no criteria at all, the lessor's error is more useful, since it says
-	// which ones exist.
-	if k != (lessor.Criteria{}) {
-		param.RefuseEmpty(c, "nothing was revoked", append(revokeSearchFields.Pick("at_most"), criteriaFields...)...)
-	}
-	if how.AtMost < 0 {
-		in.Failf("at_most: %d is not a number of leases", how.AtMost)
-	}
-
-	// A search has more parameters than a revocation, such as status and limit. Ignoring one would revoke more than the same search shows.
-	for _, f := range searchFields.Fields() {
-		narrows := f.Name != param.ChildNamespaces.Name &&
-			!slices.ContainsFunc(criteriaFields, func(k field.Field) bool { return k.Name == f.Name })
-		if _, sent := c.Params()[f.Name]; sent && narrows {
-			in.Failf("%s: a revocation cannot be limited by this parameter: it ends all leases that meet the other criteria", f.Name)
-		}
-	}
-	if err := in.Err(); err != nil {
-		return route.Response{}, err
-	}
-
-	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, k))
-	job, err := h.lessor.RevokeFound(c.Context(), c.Namespace().ID, k, displayOf(k), how)
-	c.TellCriteria(k)
-	if err == nil && h.lessor.FoundNothing(c.Context(), c.Namespace().ID, k, job) {
-		route.TellNoneRevoked(c)
-	}
-	return route.Revoked(c, job, how.Sync, err)
-}
-
-// displayOf describes criteria as the parameters that were given, such as "mount=database role=reader".
-func displayOf(k lessor.Criteria) string {
-	var given []string
-	for i, value := range [...]string{k.Prefix, k.Mount, k.Role, k.Accessor, k.DisplayName, k.Auth, k.Address, k.Label} {
-		if value != "" {
-			given = append(given, criteriaFields[i].Name+"="+lease.Printable(value))
-		}
-	}
-	return strings.Join(given, " ")
 }
 
 // canonicalLabel returns a label that is written as "key=value" in the form "key:value".

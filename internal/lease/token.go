@@ -20,6 +20,9 @@ type Token struct {
 
 	// Login is the login that the token has inherited from its parent. It is nil if there was none to inherit, as for a login's own token.
 	Login *Login
+	// Holder is the login that the token descends from, or the creator of the orphan that it is or descends from. It only names them, and
+	// grants nothing. It is zero for a login's own token, for the descendants of the root token, and where it is not known.
+	Holder SharedHolder
 	// Identity comes from the login that created the token or one of its ancestors. It is nil if no login did, in a wrapping token, and
 	// in one that was created below feature.Templates.
 	Identity *Identity

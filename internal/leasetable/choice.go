@@ -24,7 +24,7 @@ func Usual(withNamespace bool) Choice {
 }
 
 // All returns every field that can be chosen.
-func All() Choice { return Choice{fields: slices.Concat(usual, onRequest), isFull: true} }
+func All() Choice { return Choice{fields: slices.Concat(usual, onRequest, ofHolder), isFull: true} }
 
 // Choose returns the fields with the given names. If a name is unknown, it returns that, and false.
 func Choose(names []string) (chosen Choice, unknown string, ok bool) {
@@ -73,7 +73,9 @@ func (c Choice) Pick(l *client.FoundLease) (picked client.FoundLease) {
 		picked.MaxExpireTime, picked.LimitedBy = l.MaxExpireTime, l.LimitedBy
 	}
 	if c.isFull || c.wholeRequester {
-		authNamespace.keep(&picked, l)
+		for _, f := range ofHolder {
+			f.keep(&picked, l)
+		}
 	}
 	return picked
 }

@@ -37,6 +37,24 @@ func requesterField(name string, of func(*client.Requester) *string) field {
 	}}
 }
 
+// creatorField returns the field for a cell about the creator of an orphan. Outside of tables, each such field stands for the whole creator.
+func creatorField(name string, cell func(*client.Creator) string) field {
+	return field{name, func(to, from *client.FoundLease) {
+		if from.Requester == nil || from.Requester.Creator == nil {
+			return
+		}
+		if to.Requester == nil {
+			to.Requester = new(client.Requester)
+		}
+		to.Requester.Creator = from.Requester.Creator
+	}, func(l *client.FoundLease) string {
+		if l.Requester == nil || l.Requester.Creator == nil {
+			return ""
+		}
+		return cell(l.Requester.Creator)
+	}}
+}
+
 // foundLease shortens the table below.
 type foundLease = client.FoundLease
 
@@ -77,11 +95,17 @@ var onRequest = []field{
 	{"engine", func(to, from *foundLease) { to.Engine = from.Engine }, func(l *foundLease) string { return l.Engine }},
 	{"username", func(to, from *foundLease) { to.Username = from.Username }, func(l *foundLease) string { return l.Username }},
 	{"end_time", func(to, from *foundLease) { to.EndTime = from.EndTime }, func(l *foundLease) string { return timeCell(l.EndTime) }},
-	authNamespace,
 }
 
-// authNamespace is also in every result that has all usual fields or the whole requester, unless that is a table.
-var authNamespace = requesterField("auth_namespace", func(r *client.Requester) *string { return &r.AuthNamespace })
+// ofHolder are further fields that come on request. They are also in every result that has all usual fields or the whole requester, unless
+// that is a table.
+var ofHolder = []field{
+	requesterField("auth_namespace", func(r *client.Requester) *string { return &r.AuthNamespace }),
+	requesterField("holder", func(r *client.Requester) *string { return &r.Holder }),
+	creatorField("creator", func(c *client.Creator) string { return c.DisplayName }),
+	creatorField("creator_auth", func(c *client.Creator) string { return c.Auth + c.AuthRole }),
+	creatorField("creator_auth_namespace", func(c *client.Creator) string { return c.AuthNamespace }),
+}
 
 // requesterFields are the fields that the name "requester" stands for.
 var requesterFields = []string{"accessor", "display_name", "auth", "auth_role", "address"}

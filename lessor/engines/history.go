@@ -1,6 +1,8 @@
 package engines
 
 import (
+	"cmp"
+
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/journal"
@@ -10,10 +12,10 @@ import (
 // history returns the leases that are gone and whose credentials had these names, by name. It implements backend.Round.History for the
 // mount m.
 func (r *Router) history(m *lease.Mount, names []string) (map[string]backend.EndedLease, error) {
-	// The history has only the digests of names.
-	wanted, latest := map[journal.NameDigest]string{}, map[string]backend.EndedLease{}
+	// Older records have only the digests of names.
+	wanted, byDigest := map[string]bool{}, map[journal.NameDigest]string{}
 	for _, name := range names {
-		wanted[journal.DigestOf(name)] = name
+		wanted[name], byDigest[journal.DigestOf(name)] = true, name
 	}
 
 	// The history names mounts by their paths. A record is skipped if its path belongs to another mount now, and kept if the path has no
@@ -28,10 +30,11 @@ func (r *Router) history(m *lease.Mount, names []string) (map[string]backend.End
 	})
 
 	// The records come oldest first, so the latest one with a name wins.
+	latest := map[string]backend.EndedLease{}
 	for _, part := range parts {
 		err := part.Each(func(rec journal.Record) bool {
-			name, isWanted := wanted[rec.Name]
-			if !isWanted || rec.Namespace != m.Namespace || others[rec.Mount] {
+			name := cmp.Or(rec.Username, byDigest[rec.Name])
+			if name == "" || !wanted[name] || rec.Namespace != m.Namespace || others[rec.Mount] {
 				return true
 			}
 

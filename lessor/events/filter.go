@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"net/netip"
 	"strings"
 
@@ -15,11 +16,12 @@ type Filter struct {
 	Mount  string // the path of the mount
 	Role   string // the role of the lease, the rotation or the quota
 
-	Accessor    string       // the accessor of the requesting token
-	DisplayName string       // the display name of the requesting token
-	Auth        string       // the mount of the requester's login, or its mount and role: "kubernetes", "auth/kubernetes/builds"
-	AuthRole    string       // the role of the requester's login
-	Address     netip.Prefix // the network of the requester's address
+	Accessor      string       // the accessor of the requesting token
+	DisplayName   string       // the display name of the holder, or of the requesting token
+	Auth          string       // the mount of the holder's login, or its mount and role: "kubernetes", "auth/kubernetes/builds"
+	AuthRole      string       // the role of that login
+	AuthNamespace string       // the lease.NamespaceName of that login
+	Address       netip.Prefix // the network of the requester's address
 
 	Name lease.NamePattern // matches the name of the credential at its target
 
@@ -42,20 +44,30 @@ func (f *Filter) Matches(r *journal.Record) bool {
 		f.Mount != "" && strings.TrimSuffix(r.Mount, "/") != f.Mount,
 		f.Role != "" && r.Role != lease.StoredName(r.Mount, f.Role),
 		f.Accessor != "" && r.From.Accessor != f.Accessor,
-		f.DisplayName != "" && r.From.DisplayName != f.DisplayName,
-		f.AuthRole != "" && r.From.Role != lease.StoredName(r.From.Auth, f.AuthRole),
 		f.Address.IsValid() && !f.Address.Contains(r.From.Address),
 		f.ExistedAt != 0 && (r.Issued > f.ExistedAt || (r.Time < f.ExistedAt && r.Kind != journal.Forgotten)),
 		!f.Name.IsZero() && (r.Plain || r.Token || !f.Name.Matches(r.ID)):
 		return false
 	}
 
+	// An orphan has another login than its creator.
+	who := &r.From.Requester
+	return f.matchesAt(who.Auth, who) || (who.Orphan && f.matchesAt(who.Inherited.Auth, who))
+}
+
+// matchesAt reports whether the filter selects a requester, if the filter's login is at the auth method with this path. The method may be
+// gone, so only the record can tell where its path ends and a role begins.
+func (f *Filter) matchesAt(method string, who *lease.Requester) bool {
+	k := lease.Criteria{DisplayName: f.DisplayName, LoginNamespace: f.AuthNamespace, Reach: lease.WithOrphans}
+	k.Login.Role = lease.StoredName(method, f.AuthRole)
 	if f.Auth == "" {
-		return true
+		return k.MatchesRequester(who)
 	}
 
-	// Auth is either the path of the login's mount, or that path followed by the login's role.
-	auth := strings.TrimPrefix(r.From.Auth, "auth/")
-	role, below := strings.CutPrefix(f.Auth, auth)
-	return auth != "" && (strings.TrimSuffix(auth, "/") == f.Auth || (below && r.From.Role == lease.StoredName(r.From.Auth, role)))
+	role, isAtMethod := strings.CutPrefix("auth/"+f.Auth+"/", method)
+	role = lease.StoredName(method, strings.TrimSuffix(role, "/"))
+	rolesDiffer := role != "" && k.Login.Role != "" && role != k.Login.Role
+
+	k.Login = lease.Login{Auth: method, Role: cmp.Or(role, k.Login.Role)}
+	return method != "" && isAtMethod && !rolesDiffer && k.MatchesRequester(who)
 }

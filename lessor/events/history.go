@@ -186,10 +186,15 @@ func mayMatch(p journal.Part, want *Filter) bool {
 
 	// A part contains its texts as they are, so a search in its bytes finds them. A name may be stored in lower case, and the empty text is
 	// found in every part.
-	for _, text := range []string{want.Role, want.Accessor, want.DisplayName, want.AuthRole} {
+	for _, text := range []string{want.Role, want.Accessor, want.AuthRole} {
 		if !bytes.Contains(p.Data, []byte(text)) && !bytes.Contains(p.Data, []byte(lease.FoldName(text))) {
 			return false
 		}
 	}
-	return true
+	for name := range lease.Spellings(want.DisplayName) {
+		if bytes.Contains(p.Data, []byte(name)) {
+			return true
+		}
+	}
+	return false
 }

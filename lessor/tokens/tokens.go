@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/internal/seal"
@@ -143,6 +144,10 @@ func (s *Store) Create(ctx context.Context, caller *lease.Token, req Request) (*
 	}
 
 	cmd := &command.CreateToken{Ttl: int64(req.TTL), NeverExpires: decided.never, Address: s.replica.ClientAddress(req.ClientAddr)}
+	if isOrphan && s.replica.FeatureLevel() >= feature.Holders {
+		cmd.Creator = caller.Hash
+	}
+
 	created, err := s.propose(ctx, caller, decided.token, bearer, cmd)
 	if err != nil {
 		return nil, err

@@ -5,7 +5,6 @@ import (
 	"crypto/subtle"
 	"errors"
 	"maps"
-	"strings"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/stored"
@@ -157,7 +156,7 @@ func findRole(store backend.Store, key macKey, roleID string) (string, *role, er
 func plan(req *backend.Request, name string, ro *role, s *secretID, refusal error) (*backend.LoginPlan, error) {
 	p := ro.Token.Plan()
 	p.Role = name
-	p.DisplayName = displayName(req.Mount)
+	p.DisplayName = lease.MethodName(req.Mount.Path)
 
 	p.Meta = maps.Clone(s.Metadata)
 	if p.Meta == nil {
@@ -178,12 +177,6 @@ func plan(req *backend.Request, name string, ro *role, s *secretID, refusal erro
 		return nil, refusal
 	}
 	return &p, nil
-}
-
-// displayName returns the display name of a mount's tokens. It is derived from the mount's path, as in Vault: "approle" at auth/approle/.
-func displayName(mount *lease.Mount) string {
-	path := strings.Trim(strings.TrimPrefix(mount.Path, "auth/"), "/")
-	return strings.ReplaceAll(path, "/", "-")
 }
 
 // use counts one use of the secret_id that was checked, and reports whether there was one left. The last use removes the

@@ -13,7 +13,6 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/backend/roles"
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -86,9 +85,9 @@ func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.Log
 	plan.Role, plan.Meta = name, r.metadata(name, chain[0])
 	plan.Warnings = append(plan.Warnings, warnOfEnd(chain[0], b.now())...)
 
-	plan.DisplayName = roles.DisplayName(req.Mount) + "-" + name
+	plan.DisplayName = lease.MethodName(req.Mount.Path) + "-" + name
 	if r.DisplayName != "" {
-		plan.DisplayName = roles.DisplayName(req.Mount) + "-" + r.DisplayName
+		plan.DisplayName = lease.MethodName(req.Mount.Path) + "-" + r.DisplayName
 	}
 	return &plan, nil
 }

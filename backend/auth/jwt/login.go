@@ -13,7 +13,6 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/jwt/claims"
-	"github.com/leasehold/leasehold/backend/roles"
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -173,7 +172,7 @@ func (b *Backend) check(ctx context.Context, req *backend.Request, i *issuer, l 
 	}
 
 	plan.Role = l.role
-	plan.DisplayName = roles.DisplayName(req.Mount) + "-" + plan.DisplayName
+	plan.DisplayName = lease.MethodName(req.Mount.Path) + "-" + plan.DisplayName
 	plan.Meta[metaRole] = l.role
 	return plan, c, nil
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/jwt/claims"
-	"github.com/leasehold/leasehold/backend/roles"
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -97,7 +96,7 @@ func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.Log
 	}
 
 	plan := r.Plan()
-	plan.Role, plan.DisplayName = name, roles.DisplayName(req.Mount)+"-"+who.namespace+"-"+who.name
+	plan.Role, plan.DisplayName = name, lease.MethodName(req.Mount.Path)+"-"+who.namespace+"-"+who.name
 	plan.Meta = map[string]string{"role": name, "service_account_name": who.name, "service_account_namespace": who.namespace,
 		"service_account_uid": who.uid, "service_account_secret_name": who.secret}
 

@@ -38,7 +38,9 @@ func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.Log
 
 	plan := u.Plan()
 	plan.Role = name
-	plan.DisplayName = displayName(req.Mount.Path, name)
+
+	// By this form, lease.Holder.IsCalled knows that the case of the name does not matter.
+	plan.DisplayName = lease.MethodName(req.Mount.Path) + "-" + name
 	plan.Meta = map[string]string{"username": name}
 	plan.Alias = backend.Alias{Name: name}
 	return &plan, nil
@@ -115,12 +117,6 @@ func (b *Backend) compareWithUser(
 	trimmed := withoutLineEnd(password)
 	matched := b.matches(hash, trimmed, highest) || (trimmed != password && b.matches(hash, password, highest))
 	return u, version, matched, nil
-}
-
-// displayName returns the display name of a token: the mount's path and the user's name.
-func displayName(mountPath, name string) string {
-	method := strings.Trim(strings.TrimPrefix(mountPath, "auth/"), "/")
-	return strings.ReplaceAll(method, "/", "-") + "-" + name
 }
 
 // RenewLogin returns the token's user, nil if the user is gone or is being deleted.

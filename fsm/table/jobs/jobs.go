@@ -257,6 +257,7 @@ func CriteriaFromRecord(m *command.Criteria) lease.Criteria {
 	network, _ := netip.ParsePrefix(m.GetAddress())
 	return lease.Criteria{Prefix: strings.TrimSuffix(m.GetPrefix(), "/"), MountID: m.GetMountId(), Role: m.GetRole(),
 		Owner: m.GetOwner(), DisplayName: m.GetDisplayName(), Login: lease.Login{Auth: m.GetAuth(), Role: m.GetAuthRole()},
+		LoginNamespace: m.GetAuthNamespace(), Reach: lease.Reach(m.GetReach()),
 		Address: network, Label: m.GetLabel(), Value: m.GetLabelValue()}
 }
 
@@ -266,7 +267,8 @@ func CriteriaRecord(k *lease.Criteria) *command.Criteria {
 		return nil
 	}
 	m := &command.Criteria{Prefix: k.Prefix, MountId: k.MountID, Role: k.Role, Owner: k.Owner, DisplayName: k.DisplayName,
-		Auth: k.Login.Auth, AuthRole: k.Login.Role, Label: k.Label, LabelValue: k.Value}
+		Auth: k.Login.Auth, AuthRole: k.Login.Role, AuthNamespace: k.LoginNamespace, Reach: uint32(k.Reach),
+		Label: k.Label, LabelValue: k.Value}
 	if k.Address.IsValid() {
 		m.Address = k.Address.String()
 	}

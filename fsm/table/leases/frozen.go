@@ -171,7 +171,8 @@ func leaseRecord(rec *command.Lease, l *lease.Lease) *command.Lease {
 			OtherJobs: e.OtherJobs, Paced: e.Paced, Waits: e.Waits, StillValid: e.StillValid}
 		if who := e.Requester; who != nil {
 			rec.Ending.Requester = &command.Requester{Accessor: who.Accessor, DisplayName: who.DisplayName,
-				Auth: who.Auth, AuthRole: who.Role, AuthNamespace: who.LoginNamespace}
+				Auth: who.Auth, AuthRole: who.Role, AuthNamespace: who.LoginNamespace,
+				ExactName: who.ExactName, Inherited: table.HolderRecord(who.Inherited), Orphan: who.Orphan}
 		}
 	}
 	return rec
@@ -197,7 +198,8 @@ func leaseFromRecord(rec *command.Lease, shared *leaseParts) *lease.Lease {
 			OtherJobs: e.OtherJobs, Paced: e.Paced, Waits: e.Waits, StillValid: e.StillValid}
 		if who := e.Requester; who != nil {
 			l.Ending.Requester = &lease.Requester{Accessor: who.Accessor, DisplayName: who.DisplayName,
-				Login: lease.Login{Auth: who.Auth, Role: who.AuthRole}, LoginNamespace: who.AuthNamespace}
+				Login: lease.Login{Auth: who.Auth, Role: who.AuthRole}, LoginNamespace: who.AuthNamespace,
+				ExactName: who.ExactName, Inherited: table.HolderFromRecord(who.Inherited), Orphan: who.Orphan}
 		}
 	}
 	return l

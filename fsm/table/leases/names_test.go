@@ -7,15 +7,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestNamesAreOrderedByTheirLeases compares the largest names with those that a sort finds, while names grow beyond manyLeases and
 // shrink again.
 func TestNamesAreOrderedByTheirLeases(t *testing.T) {
-	random, all := rand.New(rand.NewPCG(1, 2)), new(names)
+	random, all := rand.New(rand.NewPCG(1, 2)), newNames()
 	var known []*name
 	for i := range 40 {
-		known = append(known, &name{in: all, displayName: fmt.Sprintf("n%02d", i)})
+		known = append(known, all.of(lease.Holder{Name: fmt.Sprintf("n%02d", i)}))
 	}
 
 	grown := 0
@@ -37,17 +39,17 @@ func TestNamesAreOrderedByTheirLeases(t *testing.T) {
 		})
 		limit := 1 + random.IntN(len(known)+5)
 		switch got := all.largest(limit); {
-		case all.count != len(want):
-			t.Fatalf("step %d: %d names are counted, want %d", step, all.count, len(want))
+		case all.all.Len() != len(want):
+			t.Fatalf("step %d: %d names are counted, want %d", step, all.all.Len(), len(want))
 		case !slices.Equal(got, want[:min(limit, len(want))]):
-			t.Fatalf("step %d: the largest %d of %d names differ from those of the sorted list", step, limit, all.count)
+			t.Fatalf("step %d: the largest %d of %d names differ from those of the sorted list", step, limit, all.all.Len())
 		}
 	}
 
 	if grown <= manyLeases {
 		t.Errorf("the largest name had %d leases, want more than %d: that tests too little", grown, manyLeases)
 	}
-	if all.count == len(known) {
-		t.Errorf("all %d names are left: that tests too little", all.count)
+	if all.all.Len() == len(known) {
+		t.Errorf("all %d names are left: that tests too little", all.all.Len())
 	}
 }

@@ -1,18 +1,15 @@
 package leases
 
-import (
-	"cmp"
+import "github.com/leasehold/leasehold/internal/lease"
 
-	"github.com/leasehold/leasehold/fsm/ordered"
-	"github.com/leasehold/leasehold/fsm/table"
-	"github.com/leasehold/leasehold/internal/lease"
-)
-
-// principalKey says whose leases are counted and listed together: those of all tokens of a login with one display name, in one
-// namespace.
+// principalKey says whose leases are counted and listed together: those of all tokens that are alike in their own names and in their
+// holder, in one namespace.
 type principalKey struct {
-	namespace, displayName string
-	lease.Login
+	*site
+	displayName string
+	inherited   lease.SharedHolder
+	exactName   bool
+	isPivot     bool // it is only a position in a tree, before the principals that the tree's order does not tell from it
 }
 
 // Principal counts and lists the leases of a principalKey. It exists as long as there are any.
@@ -20,8 +17,7 @@ type Principal struct {
 	principalKey
 	series             // its leases, in the order of their creation
 	tally  lease.Tally // their number by stored status
-	login  *loginCount // shared with the other principals of its login
-	name   *name       // shared with the other principals of its display name
+	name   *name       // shared with the other principals of its holder's name
 }
 
 // DisplayName returns the display name of the principal's tokens.
@@ -33,89 +29,78 @@ func (p *Principal) Len() int { return p.count }
 // Each calls fn with the principal's leases, oldest first, while it returns true.
 func (p *Principal) Each(fn func(*Record) bool) { p.after(0).each(fn) }
 
-// Matches reports whether the principal has the given display name, auth method and role. An empty one matches any principal.
-func (p *Principal) Matches(displayName string, login lease.Login) bool {
-	return (displayName == "" || displayName == p.displayName) &&
-		(login.Auth == "" || login.Auth == p.Auth) && (login.Role == "" || login.Role == p.Role)
+// Requester returns what the requesters of the principal's leases have in common: all but Accessor and Orphan.
+func (p *Principal) Requester() lease.Requester {
+	return lease.Requester{DisplayName: p.displayName, Login: p.Login, LoginNamespace: p.loginNamespace, ExactName: p.exactName,
+		Inherited: p.inherited.Value()}
 }
 
-// principals holds the principals that have leases, ordered by display name and by login within each namespace.
-type principals struct {
-	byName, byLogin ordered.Tree[*Principal]
-	logins          map[loginKey]*loginCount
-	names           map[string]*names // by namespace
+func (p *Principal) own() lease.Holder {
+	return lease.Holder{Name: p.displayName, Login: p.Login, Namespace: p.loginNamespace, ExactName: p.exactName}
 }
 
-// loginKey identifies a login's auth method and role together with a namespace in which its tokens have leases.
-type loginKey struct {
-	namespace string
-	lease.Login
+// MayMatch reports whether the criteria describe the principal's tokens or their holder. It disregards their Reach.
+func (p *Principal) MayMatch(k *lease.Criteria) bool {
+	return k.Describes(p.own()) || (!p.inherited.IsZero() && k.Describes(p.inherited.Value()))
 }
-
-// loginCount counts the leases of all principals of a login.
-type loginCount struct {
-	tally      lease.Tally // the leases by stored status
-	living     int         // the pending and active leases, without those of wrapping tokens
-	principals int         // the number of principals that share this count
-}
-
-func newPrincipals() principals {
-	return principals{
-		logins: make(map[loginKey]*loginCount),
-		names:  make(map[string]*names),
-		byName: ordered.NewTree(func(a, b *Principal) bool {
-			return cmp.Or(cmp.Compare(a.namespace, b.namespace), cmp.Compare(a.displayName, b.displayName),
-				cmp.Compare(a.Auth, b.Auth), cmp.Compare(a.Role, b.Role)) < 0
-		}),
-		byLogin: ordered.NewTree(func(a, b *Principal) bool {
-			return cmp.Or(cmp.Compare(a.namespace, b.namespace), cmp.Compare(a.Auth, b.Auth), cmp.Compare(a.Role, b.Role),
-				cmp.Compare(a.displayName, b.displayName)) < 0
-		}),
-	}
-}
-
-// of returns the principal with a key, and creates it if there is none.
-func (ps *principals) of(key principalKey) *Principal {
-	p := &Principal{principalKey: key}
-	if known, ok := ps.byName.Get(p); ok {
-		return known
-	}
-
-	// The series points back to its principal, which is how a record finds it.
-	p.series.of, p.by = ofPrincipal, p
-
-	// Principals with the same display name share one count of it.
-	ps.named(p.namespace, p.displayName, func(other *Principal) bool {
-		p.name = other.name
-		return false
-	})
-	if p.name == nil {
-		if ps.names[p.namespace] == nil {
-			ps.names[p.namespace] = new(names)
-		}
-		p.name = &name{in: ps.names[p.namespace], displayName: p.displayName}
-	}
-
-	ps.byName.Set(p)
-	ps.byLogin.Set(p)
-
-	// Principals with the same login share its count too.
-	p.login = ps.logins[p.loginKey()]
-	if p.login == nil {
-		p.login = new(loginCount)
-		ps.logins[p.loginKey()] = p.login
-	}
-	p.login.principals++
-	return p
-}
-
-func (k principalKey) loginKey() loginKey { return loginKey{k.namespace, k.Login} }
 
 // include adds the record of a new lease of a principal.
 func (p *Principal) include(r *Record) {
 	p.append(r)
 	p.add(r.Lease, 1)
 	p.name.add(1)
+}
+
+// add adds delta, which may be negative, to the counts of a principal's leases.
+func (p *Principal) add(l *lease.Lease, delta int) {
+	p.tally[l.Status] += delta
+	p.site.add(l, delta)
+}
+
+// principals holds the principals that have leases.
+type principals struct {
+	own       principalIndex // all of them, by the names of their tokens
+	inherited principalIndex // those with an inherited holder, by its names
+	logins    logins
+	names     map[string]*names // by namespace
+}
+
+func newPrincipals() principals {
+	return principals{
+		own: newPrincipalIndex(func(p *Principal) (string, lease.Login) { return p.displayName, p.Login }),
+		inherited: newPrincipalIndex(func(p *Principal) (string, lease.Login) {
+			h := p.inherited.Value()
+			return h.Name, h.Login
+		}),
+		logins: newLogins(),
+		names:  make(map[string]*names),
+	}
+}
+
+// of returns the principal of a requester in a namespace, and creates it if there is none.
+func (ps *principals) of(namespace string, who *lease.Requester) *Principal {
+	at := ps.logins.site(siteKey{loginKey{namespace, who.Login}, who.LoginNamespace})
+	p := &Principal{principalKey: principalKey{
+		site: at, displayName: who.DisplayName, inherited: who.Inherited.Share(), exactName: who.ExactName,
+	}}
+	if known, ok := ps.own.byName.Get(p); ok {
+		return known
+	}
+
+	// The series points back to its principal, which is how a record finds it.
+	p.series.of, p.by = ofPrincipal, p
+	at.principals++
+
+	if ps.names[namespace] == nil {
+		ps.names[namespace] = newNames()
+	}
+	p.name = ps.names[namespace].of(who.Holder())
+
+	ps.own.add(p)
+	if !p.inherited.IsZero() {
+		ps.inherited.add(p)
+	}
+	return p
 }
 
 // remove takes the record of a lease from its principal, and removes the principal with its last lease.
@@ -125,7 +110,7 @@ func (ps *principals) remove(r *Record) {
 	p.add(r.Lease, -1)
 	p.name.add(-1)
 
-	if p.name.in.count == 0 {
+	if p.name.in.all.Len() == 0 {
 		delete(ps.names, p.namespace)
 	}
 
@@ -133,48 +118,11 @@ func (ps *principals) remove(r *Record) {
 		return
 	}
 
-	ps.byName.Delete(p)
-	ps.byLogin.Delete(p)
-	if p.login.principals--; p.login.principals == 0 {
-		delete(ps.logins, p.loginKey())
+	ps.own.remove(p)
+	if !p.inherited.IsZero() {
+		ps.inherited.remove(p)
 	}
-}
-
-// add adds delta, which may be negative, to the counts of a principal's leases.
-func (p *Principal) add(l *lease.Lease, delta int) {
-	p.tally[l.Status] += delta
-	p.login.tally[l.Status] += delta
-	if (l.Status == lease.Pending || l.Status == lease.Active) && l.Path() != lease.WrappingPath {
-		p.login.living += delta
-	}
-}
-
-// Principals calls fn with principals of a namespace, while it returns true. If a display name is given, these are all that have it,
-// whatever their login. Otherwise they are those that match login; if that names no auth method, fn also gets those of other roles.
-func (t *Table) Principals(namespace, displayName string, login lease.Login, fn func(*Principal) bool) {
-	ps := &t.principals
-	if displayName != "" {
-		ps.named(namespace, displayName, fn)
-		return
-	}
-
-	ps.byLogin.Ascend(&Principal{principalKey: principalKey{namespace: namespace, Login: login}}, func(p *Principal) bool {
-		return p.namespace == namespace && (login.Auth == "" || p.Matches("", login)) && fn(p)
-	})
-}
-
-// named calls fn with the principals that have a display name, which may be "".
-func (ps *principals) named(namespace, displayName string, fn func(*Principal) bool) {
-	ps.byName.Ascend(&Principal{principalKey: principalKey{namespace: namespace, displayName: displayName}}, func(p *Principal) bool {
-		return p.namespace == namespace && p.displayName == displayName && fn(p)
-	})
-}
-
-// Logins calls fn with the number of leases, by stored status, of the tokens of each login in each namespace, in no particular order.
-func (t *Table) Logins(fn func(namespace string, login lease.Login, n lease.Tally)) {
-	for key, n := range t.principals.logins {
-		fn(key.namespace, key.Login, n.tally)
-	}
+	ps.logins.leave(p.site)
 }
 
 // principalOf returns the principal of a new lease, whose owner may be nil.
@@ -187,68 +135,45 @@ func (t *Table) principalOf(l *lease.Lease, owner *lease.Token) *Principal {
 	}
 
 	who := t.lookups.Requester(l)
-	return t.principals.of(principalKey{l.Namespace, who.DisplayName, who.Login})
+	return t.principals.of(l.Namespace, &who)
 }
 
-// guests indexes the living leases that tokens hold in namespaces below that of their login. A principal counts such a lease under the
-// lease's namespace, together with those of a login there that has the same auth path and role. The index corrects that for quotas. It is
-// derived from tokens and leases.
-type guests struct {
-	home map[*Record]string // for each such lease, the ID of the namespace of its login
-	// balance is what has to be added to a login's count: its leases in other namespaces, less the leases of other logins that are counted
-	// as its own.
-	balance map[loginKey]int
-	// present counts the guests that a namespace has, by the names of their login.
-	present map[loginKey]int
+// Regroup finds the principal of each lease anew, after the descriptions of requesters have changed.
+func (t *Table) Regroup() {
+	t.principals = newPrincipals()
+
+	// principalOf must not take an old principal from the lease of a token.
+	t.issued.after(0).each(func(r *Record) bool {
+		r.runs[ofPrincipal] = nil
+		return true
+	})
+	t.issued.after(0).each(func(r *Record) bool {
+		t.principalOf(r.Lease, t.lookups.Token(r.Lease.Owner)).include(r)
+		return true
+	})
 }
 
-// addGuest indexes a new lease, whose principal is known, if it is a guest.
-func (t *Table) addGuest(r *Record, owner *lease.Token) {
-	l, by := r.Lease, r.Principal()
+// Principals calls fn with principals of a namespace, by the names of their tokens, while it returns true. If a display name is given, these
+// are all that have it, whatever their login. Otherwise they are those of login, or all if that is zero.
+func (t *Table) Principals(namespace, displayName string, login lease.Login, fn func(*Principal) bool) {
+	if displayName != "" {
+		t.principals.own.named(namespace, displayName, fn)
+		return
+	}
+	t.principals.own.ofLogin(namespace, login, fn)
+}
 
-	// No login is above the root namespace. The other cases are leases that no quota for a role counts.
-	if l.Namespace == "" || by.Role == "" || l.Status > lease.Active || l.Path() == lease.WrappingPath {
+// Candidates goes through the principals of a namespace that have the display name, or else the login, of criteria, while fn returns true.
+// Each principal whose leases may match comes exactly once with mayMatch set.
+func (t *Table) Candidates(namespace string, k *lease.Criteria, fn func(p *Principal, mayMatch bool) bool) {
+	// All orphans have an inherited holder.
+	if k.Reach == lease.OnlyOrphans {
+		t.principals.inherited.find(namespace, k, func(p *Principal) bool { return fn(p, k.Describes(p.inherited.Value())) })
 		return
 	}
 
-	if home := t.lookups.LoginNamespace(owner); home != l.Namespace {
-		t.guests.home[r] = home
-		t.guests.count(by.loginKey(), home, 1)
+	more := t.principals.own.find(namespace, k, func(p *Principal) bool { return fn(p, k.Describes(p.own())) })
+	if more {
+		t.principals.inherited.find(namespace, k, func(p *Principal) bool { return fn(p, p.MayMatch(k) && !k.Describes(p.own())) })
 	}
-}
-
-// remove removes a lease that has ended, if it is a guest.
-func (g *guests) remove(r *Record) {
-	if home, ok := g.home[r]; ok {
-		delete(g.home, r)
-		g.count(r.Principal().loginKey(), home, -1)
-	}
-}
-
-// count moves delta leases from the login that counts them, at, to the login with the same names in the namespace home.
-func (g *guests) count(at loginKey, home string, delta int) {
-	table.Count(g.present, at, delta)
-	table.Count(g.balance, at, -delta)
-	table.Count(g.balance, loginKey{home, at.Login}, delta)
-}
-
-// Home returns the namespace of a lease's login, if the lease is in a namespace below that and a quota for a role can count it.
-func (t *Table) Home(r *Record) (namespace string, guest bool) {
-	namespace, guest = t.guests.home[r]
-	return namespace, guest
-}
-
-// HasGuests reports whether a namespace has living leases of a login with this auth path and role in a namespace above.
-func (t *Table) HasGuests(namespace string, login lease.Login) bool {
-	return t.guests.present[loginKey{namespace, login}] > 0
-}
-
-// LivingOfLogin returns how many leases in a namespace are stored as pending or active and descend from a login with this auth path and
-// role. Wrapping tokens are left out. Adding guests gives the number for the login of that namespace, wherever its leases are.
-func (t *Table) LivingOfLogin(namespace string, login lease.Login) (living, guests int) {
-	key := loginKey{namespace, login}
-	if n := t.principals.logins[key]; n != nil {
-		living = n.living
-	}
-	return living, t.guests.balance[key]
 }

@@ -1,0 +1,116 @@
+package fsm_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// annsWorld returns a world at a level, with the login "ann", its "child" and its "grandchild", which has the lease locks/a.
+func annsWorld(t *testing.T, level uint32) *world {
+	w := newWorld(t)
+	login := loginOfCI("ann", "", loginMount)
+	login.Token.DisplayName = "up-ann"
+	w.must(&command.SetFeatureLevel{Level: level}, mountCommand(loginMount, "", "auth/up/", "login"), login)
+
+	w.token("child", "ann", time.Hour)
+	w.token("grandchild", "child", time.Hour)
+	w.issue("locks/a", "grandchild", time.Hour)
+	return w
+}
+
+// revokeLocksOf returns the command that revokes what a holder has at the mount of locks/a.
+func revokeLocksOf(name string, reach lease.Reach) *command.RevokeFound {
+	k := &command.Criteria{MountId: plainMount, DisplayName: name, Reach: uint32(reach)}
+	return &command.RevokeFound{Criteria: k, Cause: "revoked"}
+}
+
+func (w *world) holderOf(id string) (name string) {
+	w.s.Read(func(v *fsm.View) {
+		who := v.Requester(v.Lease(id))
+		name = who.Holder().Name
+	})
+	return name
+}
+
+func TestAJobFromBeforeHoldersDoesNotWidenWithTheLevel(t *testing.T) {
+	w := annsWorld(t, feature.Holders-1)
+	job := w.must(revokeLocksOf("up-ann", lease.TokenOnly))[0].Job
+
+	w.must(&command.SetFeatureLevel{Level: feature.Holders})
+	w.sweep(job.ID, 100)
+	w.wantStatus("active", "locks/a")
+	w.check()
+
+	w.must(revokeLocksOf("up-ann", lease.WithoutOrphans))
+	w.wantStatus("revoking", "locks/a")
+}
+
+func TestASnapshotFromBeforeHoldersGetsThemWhenItIsRestored(t *testing.T) {
+	w := annsWorld(t, feature.Holders-1)
+	old := snapshotOf(t, w.s)
+
+	w.must(&command.SetFeatureLevel{Level: feature.Holders})
+	w.must(restoreCommands(t, old, "r1", w.epoch(), 500)...)
+	if got := w.holderOf("locks/a"); got != "up-ann" {
+		t.Errorf("the holder is %q, want up-ann", got)
+	}
+	w.check()
+}
+
+func TestS33_NoLeaseComesBackBecauseItsTokenBecomesAnOrphan(t *testing.T) {
+	w := annsWorld(t, feature.Holders)
+	job := w.must(revokeLocksOf("up-ann", lease.WithoutOrphans))[0].Job
+
+	separate := &command.RevokeToken{Hash: "child", Cause: "token-revoked", OrphanChildren: true}
+	if r := w.one(separate); r.Err == nil || r.Err.Code != lease.Conflict {
+		t.Errorf("while the job marks: got %v, want a conflict", r.Err)
+	}
+	w.wantStatus("revoking", "locks/a")
+
+	w.sweep(job.ID, 100)
+	w.must(separate)
+	w.issue("locks/b", "grandchild", time.Hour)
+	w.must(revokeLocksOf("up-ann", lease.WithoutOrphans))
+	w.wantStatus("active", "locks/b")
+}
+
+func TestAnOrphanNeedsAValidCreator(t *testing.T) {
+	w := annsWorld(t, feature.Holders)
+	orphanOf := func(hash, creator string) *command.CreateToken {
+		cmd := createToken(hash, "", time.Hour)
+		cmd.Creator, cmd.Token.Holder = creator, &command.Holder{Name: "forged", Auth: "auth/up/"}
+		return cmd
+	}
+
+	if got := w.holderOf(w.must(orphanOf("first", "grandchild"))[0].Lease.ID); got != "up-ann" {
+		t.Errorf("the holder is %q, want up-ann", got)
+	}
+
+	w.must(&command.RevokeToken{Hash: "ann", Cause: "token-revoked"})
+	for _, creator := range []string{"grandchild", "unknown"} {
+		if r := w.one(orphanOf("second", creator)); r.Err == nil {
+			t.Errorf("%s has created an orphan", creator)
+		}
+	}
+}
+
+// The name here has the form of one from userpass, but its method tells names apart by case.
+func TestANameInAnotherCaseIsAnotherHolder(t *testing.T) {
+	w := annsWorld(t, feature.Holders)
+	login := loginOfCI("ci", "", loginMount)
+	login.Token.DisplayName = "up-ci"
+	w.must(login)
+	w.token("its-child", "ci", time.Hour)
+	w.issue("locks/own", "ci", time.Hour)
+	w.issue("locks/inherited", "its-child", time.Hour)
+
+	w.must(revokeLocksOf("up-CI", lease.WithOrphans))
+	w.wantStatus("active", "locks/own", "locks/inherited")
+	w.must(revokeLocksOf("up-ci", lease.WithOrphans))
+	w.wantStatus("revoking", "locks/own", "locks/inherited")
+}

@@ -1,0 +1,77 @@
+package leaseapi
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/param"
+	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor"
+)
+
+// revokeFound serves sys/leases/revoke-search.
+func (h *leaseHandlers) revokeFound(c route.Call) (route.Response, error) {
+	in := c.Reader()
+	k, how := criteriaToRevoke(in), lessor.FoundOptions{Sync: in.Bool("sync", false), AtMost: in.Int("at_most", 0), Earlier: c.Earlier()}
+
+	// An empty value must not widen the revocation. But if there are no criteria at all, the lessor's error is more useful, since it says
+	// which ones exist.
+	if k != (lessor.Criteria{}) {
+		param.RefuseEmpty(c, "nothing was revoked", append(revokeSearchFields.Pick("at_most"), criteriaFields...)...)
+	}
+	if how.AtMost < 0 {
+		in.Failf("at_most: %d is not a number of leases", how.AtMost)
+	}
+
+	// A search has more parameters than a revocation, such as status and limit. Ignoring one would revoke more than the same search shows.
+	for _, f := range searchFields.Fields() {
+		narrows := f.Name != param.ChildNamespaces.Name &&
+			!slices.ContainsFunc(criteriaFields, func(k field.Field) bool { return k.Name == f.Name })
+		if _, sent := c.Params()[f.Name]; sent && narrows {
+			in.Failf("%s: a revocation cannot be limited by this parameter: it ends all leases that meet the other criteria", f.Name)
+		}
+	}
+	if err := in.Err(); err != nil {
+		return route.Response{}, err
+	}
+
+	// An orphan does not depend on a token of this namespace, so ending it takes the right to revoke in its own.
+	foundBelow := false
+	how.RevokesIn = func(ns *fsm.Namespace) error {
+		foundBelow = true
+		err := c.CheckAccessIn(ns)
+		if err != nil {
+			c.TellHint("the holder has orphans in a namespace below, where the token may not make this call")
+		}
+		return err
+	}
+
+	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, k))
+	job, err := h.lessor.RevokeFound(c.Context(), c.Namespace().ID, k, displayOf(k), how)
+	c.TellCriteria(k)
+
+	if err == nil && !foundBelow && h.lessor.FoundNothing(c.Context(), c.Namespace().ID, k, job) {
+		route.TellNoneRevoked(c)
+	}
+	if job != 0 && !k.Orphans && h.lessor.MayHaveOrphans(c.Context(), c.Namespace().ID, k) {
+		c.TellNotCovered("orphan tokens of this holder stay valid, with their leases: a preview lists them, and -include-orphans ends them")
+	}
+	return route.Revoked(c, job, how.Sync, err)
+}
+
+// displayOf describes criteria as the parameters that were given, such as "mount=database role=reader".
+func displayOf(k lessor.Criteria) string {
+	var given []string
+	for i, value := range [...]string{k.Prefix, k.Mount, k.Role, k.Accessor, k.DisplayName, k.Auth, k.Address, k.Label} {
+		if value != "" {
+			given = append(given, criteriaFields[i].Name+"="+lease.Printable(value))
+		}
+	}
+	if k.Orphans {
+		given = append(given, orphansField.Name+"=true")
+	}
+	return strings.Join(given, " ")
+}
