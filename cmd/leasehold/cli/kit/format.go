@@ -1,7 +1,6 @@
 package kit
 
 import (
-	"cmp"
 	"strconv"
 	"strings"
 	"time"
@@ -72,35 +71,3 @@ func FormatTargetDown(d *client.TargetDown, target *client.TargetStatus) string 
 	}
 	return text
 }
-
-// RequesterName names a requester by its login, as -auth takes it: "approle/ci". A display name may not identify anyone: all clients of an
-// AppRole mount share one. It only stands in where there is no role, as for plain tokens.
-func RequesterName(r *client.Requester) string {
-	switch {
-	case r == nil:
-		return ""
-	case r.AuthRole != "":
-		return LoginName(r.Auth + r.AuthRole)
-	}
-	return cmp.Or(r.DisplayName, LoginName(r.Auth), r.Accessor)
-}
-
-// PersonName returns a requester's display name if that says more than RequesterName, as it does where people share a role. Otherwise it
-// returns "".
-func PersonName(r *client.Requester) string {
-	// A child token has its ancestor's login, but its display name is "token" or "token-NAME", which the child tokens of other people can
-	// have too.
-	if r == nil || r.AuthRole == "" || r.DisplayName == "token" || strings.HasPrefix(r.DisplayName, "token-") {
-		return ""
-	}
-
-	// A display name that consists of only the auth method, or of the method and the role, repeats RequesterName.
-	method := strings.ReplaceAll(LoginName(r.Auth), "/", "-")
-	if r.DisplayName == method || r.DisplayName == method+"-"+r.AuthRole {
-		return ""
-	}
-	return r.DisplayName
-}
-
-// LoginName shortens the path of an auth method, with or without a role after it: "auth/approle/" becomes "approle".
-func LoginName(path string) string { return strings.TrimSuffix(strings.TrimPrefix(path, "auth/"), "/") }

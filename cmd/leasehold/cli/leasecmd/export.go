@@ -19,10 +19,10 @@ const exportPage = 10_000
 
 // exportColumns are the columns of a file for people.
 var exportColumns = []string{"namespace", "engine", "mount", "role", "username", "display_name", "auth", "auth_role", "auth_namespace",
-	"address", "issue_time", "status", "expire_time", "end_time", "id"}
+	"address", "issue_time", "status", "expire_time", "end_time", "id", "holder", "creator", "creator_auth", "creator_auth_namespace"}
 
-// nameColumns is how many of exportColumns, from the first, hold names that users have chosen.
-const nameColumns = 8
+// nameColumns are the positions of those exportColumns that hold names which users have chosen.
+var nameColumns = [...]int{0, 1, 2, 3, 4, 5, 6, 7, 15, 16}
 
 const month = `(jan(uary)?|feb(ruary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust)?|sep(t|tember)?|oct(ober)?|nov(ember)?|dec(ember)?)`
 
@@ -47,18 +47,22 @@ type exportFile struct {
 	table *csv.Writer // nil until the titles are written
 	rows  int
 
-	lastNames [nameColumns]struct{ name, text string } // the last name in each column, and what asText has made of it
+	lastNames [len(nameColumns)]struct{ name, text string } // the last name in each column, and what asText has made of it
 }
 
 // write adds rows. The titles are written with the first call, so that a command which is refused leaves its file empty.
 func (f *exportFile) write(rows [][]string) error {
 	for _, row := range rows {
-		for i := range min(nameColumns, len(row)) {
-			// Most rows have the names of the row before, and comparing is much faster than matching.
-			if last := &f.lastNames[i]; row[i] != last.name {
-				last.name, last.text = row[i], asText(row[i])
+		for i, column := range nameColumns {
+			if column >= len(row) {
+				break
 			}
-			row[i] = f.lastNames[i].text
+
+			// Most rows have the names of the row before, and comparing is much faster than matching.
+			if last := &f.lastNames[i]; row[column] != last.name {
+				last.name, last.text = row[column], asText(row[column])
+			}
+			row[column] = f.lastNames[i].text
 		}
 	}
 

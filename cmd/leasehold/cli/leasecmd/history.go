@@ -1,8 +1,8 @@
 package leasecmd
 
 import (
-	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -79,9 +79,13 @@ func printHistory(out *kit.Output, h *client.LeaseHistory) {
 		{"renewals", fmt.Sprint(h.Renewals)}, {"last renewal", localTime(h.LastRenewal)}, {"expires", localTime(h.ExpireTime)},
 		{"ended", localTime(h.EndTime)}, {"cause", h.Cause}, {"failed attempts", fmt.Sprint(h.Attempts)}, {"last error", h.RevokeError}}
 
-	if from.AuthNamespace != "" {
-		rows = append(rows, []string{"logged in at", from.AuthNamespace})
+	// These rows are left out where they do not apply.
+	login := kit.HolderLogin(h.Requester)
+	more := [][]string{{"holder", login.DisplayName}, {"logged in at", login.AuthNamespace}, {"username", h.Username}}
+	if from.Creator != nil {
+		more = append(more, []string{"orphan of", from.Creator.DisplayName})
 	}
+	rows = append(rows, slices.DeleteFunc(more, func(row []string) bool { return row[1] == "" })...)
 
 	// For a lease that is gone, h.Time is when it was removed.
 	if !h.Living {
@@ -123,6 +127,8 @@ func listHistory(
 	out.NotesNamespaces = true
 
 	rows := [][]string{all.withColumn([]string{"Gone", "Lease", "Event", "Cause", "Requested by", "Issued", "Display name"}, "Namespace")}
+	var requesters []*client.Requester
+	var usernames []string
 	for want := page.Limit; ; {
 		found, err := c.HistoryOfUser(cmd.Context(), username, filter, page)
 		if err != nil {
@@ -134,10 +140,10 @@ func listHistory(
 
 		for i := range found.Data.Leases {
 			e := &found.Data.Leases[i]
-			from := cmp.Or(e.Requester, new(client.Requester))
-			row := []string{localTime(&e.Time), e.LeaseID, e.Type, e.Cause, kit.RequesterName(from), localTime(e.IssueTime),
-				from.DisplayName}
+			row := []string{localTime(&e.Time), e.LeaseID, e.Type, e.Cause, kit.RequesterName(e.Requester), localTime(e.IssueTime),
+				kit.HolderName(e.Requester)}
 			rows = append(rows, all.withColumn(row, e.Namespace))
+			requesters, usernames = append(requesters, e.Requester), append(usernames, e.Username)
 		}
 
 		// The first row is the header, which does not count toward the limit.
@@ -151,7 +157,7 @@ func listHistory(
 	if len(rows) == 1 {
 		return out.NotFound("sys/leases/history")
 	}
-	out.Table(rows)
+	out.Table(withHolders(withLastColumn(rows, "Username", usernames), requesters))
 	if page.After != "" {
 		fmt.Fprintf(out.Stderr, "There are more: -after=%s\n", page.After)
 	}

@@ -94,11 +94,10 @@ func printPast(out *kit.Output, found []client.FoundLease) error {
 
 	rows := [][]string{{"Lease", "Status", "Requester", "Login", "Address", "Issued", "End", "Namespace"}}
 	for _, l := range found {
-		from := cmp.Or(l.Requester, new(client.Requester))
-		rows = append(rows, []string{l.ID, l.Status, from.DisplayName, from.Auth + from.AuthRole, from.Address, localTime(l.IssueTime),
-			localTime(l.EndTime), l.Namespace})
+		row := append([]string{l.ID, l.Status}, holderCells(l.Requester)...)
+		rows = append(rows, append(row, localTime(l.IssueTime), localTime(l.EndTime), l.Namespace))
 	}
-	out.Table(rows)
+	out.Table(withHolders(rows, requestersOf(found)))
 	return nil
 }
 
@@ -198,8 +197,8 @@ func (s *pastSearch) gone(ctx context.Context, at time.Time, after string) (page
 			continue
 		}
 
-		// The history has neither the type of the engine nor the name at the target.
-		l := client.FoundLease{ID: e.LeaseID, Namespace: e.Namespace, Mount: e.Mount, Role: e.Role, Status: statusGone,
+		// The history does not have the type of the engine.
+		l := client.FoundLease{ID: e.LeaseID, Namespace: e.Namespace, Mount: e.Mount, Role: e.Role, Status: statusGone, Username: e.Username,
 			Requester: e.Requester, IssueTime: e.IssueTime, ExpireTime: e.ExpireTime, EndTime: e.EndTime}
 		if e.Type == client.EventForgotten {
 			l.Status = statusMayExist

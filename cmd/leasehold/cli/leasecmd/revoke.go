@@ -46,8 +46,9 @@ a/b/c but not a/bc. On a terminal, -prefix shows the number of leases and asks f
 given.
 
 -search revokes, in one step, every lease that "lease search" finds with the same flags, and the
-leases of any tokens among them. -preview shows what would be revoked, and -at-most revokes nothing
-if more leases match than expected.
+leases of any tokens among them. Only a holder's orphan tokens stay, unless -include-orphans is
+given, since services may live on them. -preview shows what would be revoked, and -at-most revokes
+nothing if more leases match than expected.
 
 -force removes the leases even if their credentials cannot be destroyed. You must then clean up what
 is left at the target.
@@ -59,6 +60,7 @@ matches nothing, now or in the history. It is 0 for a lease that is gone and for
   leasehold lease revoke -sync hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2
   leasehold lease revoke -prefix hooks/creds/ci
   leasehold lease revoke -search -auth=kubernetes/builds
+  leasehold lease revoke -search -auth=oidc -display-name=oidc-carol -include-orphans
   leasehold lease revoke -search -label=team:core hooks
   leasehold lease revoke -preview -prefix hooks
   leasehold lease revoke -at-most=20 -prefix hooks/creds/ci
@@ -70,6 +72,8 @@ matches nothing, now or in the history. It is 0 for a lease that is gone and for
 	revocation.PreviewFlag(cmd, &flags.preview)
 	cmd.Flags().IntVar(&flags.atMost, "at-most", 0, "with -prefix or -search: revoke nothing if more than this many leases match")
 	criteriaFlags(cmd, &flags.criteria)
+	cmd.Flags().BoolVar(&flags.criteria.IncludeOrphans, "include-orphans", false,
+		"with -display-name or -auth: also revoke the orphan tokens that the holder has created")
 
 	// The flag of a search is known only so that its refusal can say what to do.
 	flags.all.register(cmd)
@@ -223,7 +227,7 @@ func revokeSearch(
 	cmd *cobra.Command, c *client.Client, out *kit.Output, confirm kit.ConfirmFunc, flags *revokeFlags, how client.Revocation,
 ) error {
 	which := flags.criteria
-	if which == (client.Search{}) {
+	if which == (client.Search{IncludeOrphans: which.IncludeOrphans}) {
 		return kit.Usagef("A search without criteria finds every lease: give a prefix, or flags such as -auth.")
 	}
 	if flags.preview {

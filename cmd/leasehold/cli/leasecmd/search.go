@@ -24,8 +24,8 @@ func criteriaFlags(cmd *cobra.Command, s *client.Search) {
 // requesterFlags adds the flags that select leases by who requested them and where.
 func requesterFlags(cmd *cobra.Command, auth, displayName, accessor, address, mount, role *string) {
 	flags := cmd.Flags()
-	flags.StringVar(auth, "auth", "", "from this login: an auth method, or method and role (kubernetes/builds)")
-	flags.StringVar(displayName, "display-name", "", "requested by tokens with this display name")
+	flags.StringVar(auth, "auth", "", "from this login: [NAMESPACE/auth/]METHOD[/ROLE], as in kubernetes/builds")
+	flags.StringVar(displayName, "display-name", "", "of the holder with this display name, or requested by tokens that have it")
 	flags.StringVar(accessor, "accessor", "", "requested by the token with this accessor")
 	flags.Var(&addressValue{cmd: cmd, requester: address}, "address",
 		"requested from this IP address or network; a URL names the node, as in other commands")
@@ -87,7 +87,7 @@ func leaseSearchCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "search [PREFIX]",
 		Short: "Find leases by requester, expiry, labels and more",
-		Long: `Finds leases, and shows who requested them. A lease must match every flag that you give. A time is
+		Long: `Finds leases, and shows who holds them. A lease must match every flag that you give. A time is
 written as 2026-01-31T15:04:05Z, in seconds since 1970, or from now: +1h, -2d. -sort=expire_time
 lists the next leases to expire first; a leading minus reverses the order. The token needs sudo on
 sys/leases/search. JSON and YAML give a list of the API's results, -field one of their fields per
@@ -97,7 +97,8 @@ line.
 credentials that existed at a time, also those that are gone; that needs list and sudo on
 sys/leases/lookup too.
 
-"lease revoke -search" revokes what the same flags find, except for -username and the times.`,
+"lease revoke -search" revokes what the same flags find, except for -username and the times, and
+for a holder's orphans.`,
 		Example: `  leasehold lease search -auth=kubernetes/builds
   leasehold lease search -username=v-oidc-car-readonly-lh-0a1b2c3d-sRYMvfr0
   leasehold lease search -sort=expire_time -expires-before=+1h database/creds
@@ -259,20 +260,18 @@ func printFound(out *kit.Output, found []client.FoundLease, all allNamespaces) e
 	rows[0] = all.withColumn(rows[0], "Namespace")
 
 	for _, l := range found {
-		row := []string{l.ID, l.Status, kit.HumanSeconds(l.TTL), "", "", ""}
+		row := []string{l.ID, l.Status, kit.HumanSeconds(l.TTL)}
 		if l.ExpireTime == nil {
 			row[2] = "∞"
 		}
-		if r := l.Requester; r != nil {
-			row[3], row[4], row[5] = r.DisplayName, r.Auth+r.AuthRole, r.Address
-		}
+		row = append(row, holderCells(l.Requester)...)
 		if hasBounds {
 			row = append(row, l.LimitedBy, localTime(l.MaxExpireTime))
 		}
 		rows = append(rows, all.withColumn(row, l.Namespace))
 	}
 
-	out.TableOf(rows, func(row []string, column int) kit.Color {
+	out.TableOf(withHolders(rows, requestersOf(found)), func(row []string, column int) kit.Color {
 		if column == 1 {
 			return kit.StatusColor(row[1])
 		}
@@ -299,6 +298,13 @@ func printFoundField(out *kit.Output, found []client.FoundLease) error {
 		if !ok {
 			requester, _ := fields["requester"].(map[string]any)
 			value = requester[out.Field]
+		}
+
+		// The fields about the creator of an orphan are cells of a table, and have other names in JSON.
+		if strings.HasPrefix(out.Field, "creator") {
+			if chosen, _, known := leasetable.Choose([]string{out.Field}); known {
+				value = chosen.AppendRow(nil, &l)[0]
+			}
 		}
 
 		switch value := value.(type) {
@@ -337,7 +343,7 @@ func listIrrevocable(ctx context.Context, c *client.Client, out *kit.Output, lim
 	for _, l := range found.Data.Leases {
 		from := ""
 		if r := l.Requester; r != nil {
-			from = strings.TrimSpace(kit.RequesterName(r) + " " + r.Address)
+			from = strings.Join(slices.DeleteFunc([]string{kit.RequesterName(r), kit.PersonName(r), r.Address}, isEmpty), " ")
 		}
 		rows = append(rows, []string{l.LeaseID, from, l.Error})
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
 )
 
 // statsPage is the largest number of names that allStats asks for in one request.
@@ -247,7 +248,7 @@ func countLeasesBy(ctx context.Context, c *client.Client, out *kit.Output, by st
 		rows = append(rows, all.withColumn(row, g.Namespace))
 	}
 
-	out.Table(rows)
+	out.Table(withLastColumn(rows, "Login", revocation.Namesakes(found.Data.Groups)))
 	if rest := found.Data.GroupCount - len(found.Data.Groups); rest > 0 {
 		fmt.Fprintf(out.Stderr, "There are %s more: set -limit.\n", kit.Thousands(rest))
 	}

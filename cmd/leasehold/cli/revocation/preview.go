@@ -3,6 +3,7 @@
 package revocation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -33,6 +34,7 @@ func Preview(ctx context.Context, c *client.Client, out *kit.Output, which clien
 			"They may work until their target is fixed, and force only forgets them.\n", kit.Thousands(p.Undestroyed))
 	}
 
+	defer printOrphans(out, p, which.IncludeOrphans)
 	if p.Leases == 0 {
 		printNearestNames(ctx, c, out, which, p)
 		return nil
@@ -69,8 +71,48 @@ func groupRows(p *client.RevocationPreview) [][]string {
 	}
 
 	add("requester", p.Logins, kit.LoginName)
-	add("display name", p.Owners, unchanged)
+	for i, login := range Namesakes(p.Owners) {
+		g := p.Owners[i]
+		rows = append(rows, []string{kit.Thousands(g.Total), "display name", strings.TrimSpace(g.Key + " " + login)})
+	}
 	return rows
+}
+
+// Namesakes returns, for each group of a holder or a login, its auth method as -auth takes it, if another group has the same name in the
+// same namespace. For all others it has "".
+func Namesakes(groups []client.GroupStats) []string {
+	type name struct{ key, mount, namespace string }
+	count := map[name]int{}
+	for _, g := range groups {
+		count[name{g.Key, g.Mount, g.Namespace}]++
+	}
+
+	logins := make([]string, len(groups))
+	for i, g := range groups {
+		if count[name{g.Key, g.Mount, g.Namespace}] > 1 {
+			// The key of a login is its path already.
+			logins[i] = kit.LoginIn(g.AuthNamespace, cmp.Or(g.Auth, g.Key))
+		}
+	}
+	return logins
+}
+
+// printOrphans prints the leases of a preview that depend on the holder's orphans. ended means that the revocation includes them.
+func printOrphans(out *kit.Output, p *client.RevocationPreview, ended bool) {
+	switch {
+	case p.OrphanLeases == 0:
+		return
+	case ended:
+		fmt.Fprintf(out.Stdout, "\nAmong them are orphan tokens and their leases: %s.\n", kit.Thousands(p.OrphanLeases))
+	default:
+		fmt.Fprintf(out.Stdout, "\nOrphan tokens and their leases that end only with -include-orphans: %s.\n", kit.Thousands(p.OrphanLeases))
+	}
+
+	rows := [][]string{{"Leases", "Orphan"}}
+	for _, g := range p.Orphans {
+		rows = append(rows, []string{kit.Thousands(g.Total), strings.TrimSpace(g.Namespace + " " + g.Key)})
+	}
+	out.Table(rows)
 }
 
 // SuggestNames prints similar display names after a search for one has found nothing. It prints nothing if the search has no display name,
@@ -88,6 +130,10 @@ func SuggestNames(ctx context.Context, c *client.Client, out *kit.Output, which 
 // printNearestNames helps with a display name for which the preview p has found nothing. It prints that the name does have leases, or else
 // the similar names that the server has suggested.
 func printNearestNames(ctx context.Context, c *client.Client, out *kit.Output, which client.Search, p *client.RevocationPreview) {
+	if p.OrphanLeases > 0 {
+		return
+	}
+
 	// The name may be right, and another criterion wrong. A search for the name alone shows that.
 	if byName := (client.Search{DisplayName: which.DisplayName}); which.DisplayName != "" && which != byName && p.Leases == 0 {
 		if found, err := c.WithWrapTTL(0).PreviewRevocation(ctx, byName); err == nil && found.Data.Leases > 0 {
@@ -147,6 +193,9 @@ func DescribeSearch(s client.Search) string {
 		if k[1] != "" {
 			given = append(given, k[0]+"="+k[1])
 		}
+	}
+	if s.IncludeOrphans {
+		given = append(given, "include_orphans=true")
 	}
 	return strings.Join(given, " ")
 }
