@@ -101,15 +101,15 @@ func isNegativeNumber(text string) bool {
 
 // plainCell returns text so that a spreadsheet runs no part of it as a formula: an apostrophe is put before each part that begins like one.
 // A reader that splits rows at another separator than the comma does not see the quotes around the text. For such a reader, a cell begins
-// after each of its separators and line breaks, and it may drop quotes and spaces there.
+// after each of its separators and line breaks, and it may drop quotes there.
 func plainCell(text string) string {
 	var escaped strings.Builder
 	copied, beginsCell := 0, true
 	for i, r := range text {
 		switch r {
-		case ';', '\t', '|', '\r', '\n':
+		case ';', '\t', '|', ' ', '\r', '\n':
 			beginsCell = true
-		case ' ', '"':
+		case '"':
 		case '=', '+', '-', '@', '＝', '＋', '－', '＠':
 			if beginsCell {
 				escaped.WriteString(text[copied:i] + "'")

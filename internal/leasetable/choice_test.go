@@ -45,10 +45,10 @@ func allTexts(alphabet string, n int) []string {
 }
 
 func TestNoCellBeginsAFormulaWhateverTheSeparator(t *testing.T) {
-	const separators = ",;|\t"
+	const separators = ",;|\t "
 	columns, _, _ := leasetable.Choose([]string{"role", "revoke_error"})
 
-	for _, text := range allTexts(separators+"\n\" =a", 4) {
+	for _, text := range allTexts(separators+"\n\"=a", 4) {
 		var file strings.Builder
 		row := columns.AppendRow(nil, &client.FoundLease{Role: text, RevokeError: text})
 		if err := csv.NewWriter(&file).WriteAll([][]string{row}); err != nil {
