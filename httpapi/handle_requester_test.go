@@ -18,8 +18,8 @@ func TestRequesterIsShown(t *testing.T) {
 		p := newPair(t)
 		p.Enable("failing/", "fake", lease.MountConfig{RevokeAttempts: 1})
 		bot := p.NewToken(p.Root(), tokens.Request{Policies: []string{"root"}, DisplayName: "build-bot", TTL: time.Hour})
-		expected := fmt.Sprintf("map[accessor:%s address:10.1.2.3 auth:auth/token/ auth_namespace:root display_name:token-build-bot]",
-			bot.Token.Accessor)
+		expected := fmt.Sprintf("map[accessor:%s address:10.1.2.3 auth:auth/token/ auth_namespace:root "+
+			"display_name:token-build-bot holder:token-build-bot]", bot.Token.Accessor)
 
 		issued := p.via("GET", "failing/creds/r", bot.Bearer, "", from("[::ffff:10.1.2.3]:4567"))
 		want(t, "issue", issued, 200)

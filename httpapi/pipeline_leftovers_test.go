@@ -99,7 +99,7 @@ func (p *people) revokeAndWait(criteria string) reply {
 
 const ofCarol = `{"auth":"staff","display_name":"staff-carol"}`
 
-// TestNoCheckIsCleanWhileALeftoverWorks tries each kind of lease that a search for carol does not find, with each way in which it may
+// TestNoCheckIsCleanWhileALeftoverWorks tries the leases that carol has through a child or in another namespace, with each way in which it may
 // have ended.
 func TestNoCheckIsCleanWhileALeftoverWorks(t *testing.T) {
 	endings := map[string]func(p *people, namespace, id string){
@@ -136,17 +136,14 @@ func TestNoCheckIsCleanWhileALeftoverWorks(t *testing.T) {
 							t.Errorf("the preview of %s is clean", criteria)
 						}
 					}
-					known := how == "by the same search"
-					if got := p.check(lessortest.RootToken, ofCarol); (got == counted) != known {
+					if got := p.check(lessortest.RootToken, ofCarol); got != counted {
 						t.Errorf("her lease is %s", got)
 					}
 
-					// A revocation fails if it knows that the lease is hers, and otherwise says that it may be.
+					// The lease names her, so a revocation fails, and says where the lease is.
 					where := `"leasehold lease search -namespace=` + map[string]string{"": "root", "shop/": "shop"}[held.namespace]
 					again := p.revokeAndWait(ofCarol)
-					if (again.status == 400) != known {
-						t.Errorf("the repeated revocation: got %d %s, want 400: %v", again.status, again.text, known)
-					}
+					want(t, "the repeated revocation", again, 400)
 					if !strings.Contains(notCovered(again)+again.header.Get(client.HintHeader), where) {
 						t.Errorf("the repeated revocation: got %v, want %s", again.header, where)
 					}
@@ -192,9 +189,8 @@ func TestTheStuckLeasesOfOthersAreNoLeftovers(t *testing.T) {
 	})
 }
 
-// TestANeighboursLoginOfTheSameNameIsOnlyMentioned has another carol, who logs in at shop's own method. Once her token is gone, nothing
-// tells her lease from one of the root namespace's carol.
-func TestANeighboursLoginOfTheSameNameIsOnlyMentioned(t *testing.T) {
+// TestANeighboursLoginOfTheSameNameIsNoLeftover has another carol, who logs in at shop's own method.
+func TestANeighboursLoginOfTheSameNameIsNoLeftover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t)
 		want(t, "shop's method", p.root("POST", "shop/sys/auth/staff", `{"type":"userpass"}`), 204)
@@ -219,7 +215,7 @@ func TestANeighboursLoginOfTheSameNameIsOnlyMentioned(t *testing.T) {
 		got := []finding{
 			p.check(lessortest.RootToken, ofCarol), p.check(lessortest.RootToken, ofNobody), p.check(outsider, ofCarol), p.check(outsider, ofNobody),
 		}
-		if expected := []finding{mentioned, clean, mentioned, mentioned}; !slices.Equal(got, expected) {
+		if expected := []finding{clean, clean, mentioned, mentioned}; !slices.Equal(got, expected) {
 			t.Errorf("got %s, want %s", got, expected)
 		}
 	})

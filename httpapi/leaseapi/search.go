@@ -70,7 +70,7 @@ func criteriaOf(in *field.Reader) lessor.Criteria {
 // criteriaToRevoke reads the criteria of a revocation or its preview.
 func criteriaToRevoke(in *field.Reader) lessor.Criteria {
 	k := criteriaOf(in)
-	k.Orphans = in.Bool(orphansField.Name, false)
+	k.Orphans = in.Bool("include_orphans", false)
 	return k
 }
 
