@@ -22,6 +22,9 @@ type RevocationPreview struct {
 	Owners []GroupStats `json:"owners"` // the leases by their holder
 	Logins []GroupStats `json:"logins"` // the leases by auth method and role, such as "auth/approle/ci"
 
+	// Tokens has the largest groups of the leases whose requesting token has another name than its holder, by that name.
+	Tokens []GroupStats `json:"tokens,omitempty"`
+
 	// OrphanLeases are those that end only with Search.IncludeOrphans. If that is set, the other fields count them too. Orphans has their
 	// largest groups, by the display name of their orphan token.
 	OrphanLeases int          `json:"orphan_leases,omitempty"`

@@ -54,7 +54,7 @@ func (p *pipeline) preview(c *call, of lessor.Criteria) (route.Response, error) 
 	out := client.RevocationPreview{Leases: found.Leases, LookedAt: found.LookedAt, Mounts: p.describeMountGroups(c, found.Mounts),
 		Roles: p.describeMountGroups(c, found.Roles), Owners: describe.Groups(found.Owners), Logins: describe.Groups(found.Logins),
 		Oldest: describe.Time(found.Oldest), Newest: describe.Time(found.Newest), Examples: found.Examples,
-		OrphanLeases: found.OrphanLeases, Orphans: p.describeMountGroups(c, found.Orphans),
+		Tokens: describe.Groups(found.Tokens), OrphanLeases: found.OrphanLeases, Orphans: p.describeMountGroups(c, found.Orphans),
 		NearestNames: c.previewableNames(found.NearestNames),
 		Undestroyed:  found.Undestroyed, Seconds: int64(found.Duration.Round(time.Second) / time.Second)}
 	for _, m := range found.Waiting {

@@ -29,6 +29,7 @@ type Preview struct {
 
 	Mounts, Roles, Owners []Group        // the largest groups first; Owners are by holder
 	Logins                []Group        // the largest groups first, by the method and role of the requester's login
+	Tokens                []Group        // the largest groups first, by the name of the requesting token where that is not its holder's
 	Oldest, Newest        lease.Time     // the earliest and latest issue among the leases that were visited
 	Examples              []string       // the IDs of some of the leases
 	Waiting               []*lease.Mount // mounts of these leases whose targets do not respond, or that are frozen
@@ -129,11 +130,13 @@ type previewing struct {
 	roles  map[mountRole]*Group    // the groups by mount UUID and role
 	owners map[lease.Holder]*Group // the groups by holder, without its role
 	logins map[string]*Group       // the groups by method and role
+	names  map[string]*Group       // the groups by the name of a token that is not its holder's
 }
 
 func newPreviewing(now lease.Time) *previewing {
 	return &previewing{now: now, out: &Preview{}, mounts: map[string]*Group{}, roles: map[mountRole]*Group{},
-		owners: map[lease.Holder]*Group{}, logins: map[string]*Group{}, covered: map[string]bool{}, endpoints: map[lease.Endpoint]bool{}}
+		owners: map[lease.Holder]*Group{}, logins: map[string]*Group{}, names: map[string]*Group{},
+		covered: map[string]bool{}, endpoints: map[lease.Endpoint]bool{}}
 }
 
 // branch is a position in a walk through a tree of tokens: the hash of a token, and that of its last child that was visited. after is empty

@@ -49,6 +49,9 @@ func (p *previewing) group(v *fsm.View, some []*lease.Lease) {
 		holder.Role, holder.ExactName = "", false
 		count(p.owners, holder, l.Status)
 		count(p.logins, who.Auth+who.Role, l.Status)
+		if who.DisplayName != holder.Name {
+			count(p.names, who.DisplayName, l.Status)
+		}
 	}
 }
 
@@ -104,9 +107,13 @@ func (p *previewing) finish(v *fsm.View) {
 	for login, g := range p.logins {
 		g.Key = login
 	}
+	for name, g := range p.names {
+		g.Key = name
+	}
 
 	out.LookedAt = len(p.sample.leases)
 	out.Logins = p.largest(slices.Collect(maps.Values(p.logins)))
+	out.Tokens = p.largest(slices.Collect(maps.Values(p.names)))
 	out.Mounts, out.Roles, out.Owners = p.largest(slices.Collect(maps.Values(p.mounts))), p.largest(slices.Collect(maps.Values(p.roles))),
 		p.largest(slices.Collect(maps.Values(p.owners)))
 

@@ -193,7 +193,7 @@ var allowedImports = map[string][]string{
 	"internal/attended":           {},
 	"internal/dbclient":           {"internal/dial"},
 	"cmd/leasehold/cli/importcmd": commandImports("cmd/leasehold/importer"),
-	"cmd/leasehold/cli/kit": {"client", "internal/lease/charset", "internal/lease/spelling", "internal/textfile",
+	"cmd/leasehold/cli/kit": {"client", "internal/lease", "internal/lease/charset", "internal/lease/spelling", "internal/textfile",
 		"cmd/leasehold/cli/terminal"},
 	"cmd/leasehold/cli/kvcmd":    commandImports(),
 	"cmd/leasehold/cli/leasecmd": commandImports("cmd/leasehold/cli/revocation", "internal/lease", "internal/leasetable"),

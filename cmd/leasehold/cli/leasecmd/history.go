@@ -81,7 +81,10 @@ func printHistory(out *kit.Output, h *client.LeaseHistory) {
 
 	// These rows are left out where they do not apply.
 	login := kit.HolderLogin(h.Requester)
-	more := [][]string{{"holder", login.DisplayName}, {"logged in at", login.AuthNamespace}, {"username", h.Username}}
+	more := [][]string{{"logged in at", login.AuthNamespace}, {"username", h.Username}}
+	if login.DisplayName != from.DisplayName {
+		more = append(more, []string{"holder", login.DisplayName})
+	}
 	if from.Creator != nil {
 		more = append(more, []string{"orphan of", from.Creator.DisplayName})
 	}

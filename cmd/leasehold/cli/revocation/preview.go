@@ -75,6 +75,7 @@ func groupRows(p *client.RevocationPreview) [][]string {
 		g := p.Owners[i]
 		rows = append(rows, []string{kit.Thousands(g.Total), "display name", strings.TrimSpace(g.Key + " " + login)})
 	}
+	add("token", p.Tokens, unchanged)
 	return rows
 }
 
