@@ -186,8 +186,8 @@ func (c *core) checkPrincipals(fail *failures) {
 	logins, names := tallies[[4]string]{}, tallies[[4]string]{}
 	for _, r := range all {
 		l, p := r.Lease, r.Principal()
-		if who := c.requester(l); l.Ending == nil && (who.Login != p.Login || who.DisplayName != p.DisplayName()) {
-			fail.add("%s is listed with %q of %v, want %v", l.ID, p.DisplayName(), p.Login, who)
+		if who := c.requester(l); l.Ending == nil && (who.Login != p.Login || who.DisplayName != p.Requester().DisplayName) {
+			fail.add("%s is listed with %q of %v, want %v", l.ID, p.Requester().DisplayName, p.Login, who)
 		}
 
 		// From this level on, commands select by all of a principal's names.
@@ -206,13 +206,13 @@ func (c *core) checkPrincipals(fail *failures) {
 	for p, want := range by {
 		c.checkSeries(fail, []*leases.Principal{p}, want)
 		found := slices.Collect(func(yield func(*leases.Principal) bool) {
-			c.leases.Principals(want[0].Lease.Namespace, p.DisplayName(), p.Login, yield)
+			c.leases.Principals(want[0].Lease.Namespace, p.Requester().DisplayName, p.Login, yield)
 		})
 		if !slices.Contains(found, p) {
-			fail.add("%q of %v is not found", p.DisplayName(), p.Login)
+			fail.add("%q of %v is not found", p.Requester().DisplayName, p.Login)
 		}
 		if p.Len() != len(want) {
-			fail.add("%q of %v has %d leases, want %d", p.DisplayName(), p.Login, p.Len(), len(want))
+			fail.add("%q of %v has %d leases, want %d", p.Requester().DisplayName, p.Login, p.Len(), len(want))
 		}
 	}
 
@@ -227,7 +227,7 @@ func (c *core) checkPrincipals(fail *failures) {
 		}
 		for p := range func(yield func(*leases.Principal) bool) { c.leases.Principals(ns.ID, "", lease.Login{}, yield) } {
 			if by[p] == nil {
-				fail.add("%q of %v is kept without leases", p.DisplayName(), p.Login)
+				fail.add("%q of %v is kept without leases", p.Requester().DisplayName, p.Login)
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/fsm/table/leases"
 	"github.com/leasehold/leasehold/internal/feature"
@@ -85,8 +86,13 @@ func (c *core) checkOrphaning(t *lease.Token) *lease.Error {
 	holder := c.holderOfChildren(t).Value()
 	for j := range c.jobs.Sweeping {
 		k := j.Selector.Criteria
-		if k != nil && k.Reach == lease.WithoutOrphans && k.DisplayName != "" && k.Describes(holder) {
-			return lease.Errorf(lease.Conflict, "nothing was revoked: job %d is still marking leases of this token's holder: try again", j.ID)
+		if k == nil || k.Reach != lease.WithoutOrphans || k.DisplayName == "" || !k.Describes(holder) {
+			continue
+		}
+
+		// The token's descendants and their leases are in its namespace, or below.
+		if v := (&View{c}); strings.HasPrefix(v.NamespacePath(j.Selector.Namespace), v.NamespacePath(t.Namespace)) {
+			return lease.Errorf(lease.Conflict, "nothing was revoked: a job is still marking leases of this token's holder: try again")
 		}
 	}
 	return nil

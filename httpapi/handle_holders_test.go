@@ -120,9 +120,9 @@ func TestOrphansBelowEndOnlyWhereTheCallerMayRevoke(t *testing.T) {
 		const here = `path "sys/leases/*" { capabilities = ["update", "sudo"] }` + "\n"
 		limited := r.policyToken("limited", here)
 
-		preview := dataOf[client.RevocationPreview](t, r.call("POST", "sys/leases/preview", limited, body))
-		if len(preview.Orphans) != 1 || preview.Orphans[0].Key != "token-app" || preview.Orphans[0].Namespace != "" {
-			t.Errorf("got the orphans %+v, want token-app without its namespace", preview.Orphans)
+		preview := r.call("POST", "sys/leases/preview", limited, `{"display_name":"corp-carol"}`)
+		if preview.status != 200 || !strings.Contains(notCovered(preview), "has orphan tokens in namespaces below") {
+			t.Errorf("the preview without them: got %d with %v, want a note", preview.status, preview.header)
 		}
 
 		want(t, "without a rule there", r.call("POST", "sys/leases/revoke-search", limited, body), 403)

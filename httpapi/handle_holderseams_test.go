@@ -58,21 +58,22 @@ func TestAnOrphanOfThisNamespaceEndsWithoutARuleForItsLeasesBelow(t *testing.T) 
 	})
 }
 
-func TestARevocationByLoginSparesATokenThatHasLostItsParent(t *testing.T) {
+// Such a token still has its login, and uses the quota of that. So it ends with the whole login, as after a leak, but not with one person.
+func TestATokenThatHasLostItsParentEndsWithItsLoginAndNotWithItsPerson(t *testing.T) {
 	withCarol(t, feature.Current, func(t *testing.T, r *rig, login string) {
 		service := r.createWith(login, "auth/token/create", "service")
 		want(t, "the separation", r.root("POST", "auth/token/revoke-orphan", fmt.Sprintf(`{"token":%q}`, login)), 204)
 		r.Settle()
 
-		for _, body := range []string{`{"auth":"corp","display_name":"corp-carol"}`, `{"auth":"corp/carol"}`} {
+		for ending, body := range []string{`{"auth":"corp","display_name":"corp-carol"}`, `{"auth":"corp/carol"}`} {
 			got := dataOf[client.RevocationPreview](t, r.root("POST", "sys/leases/preview", body))
-			if got.Leases != 0 || got.OrphanLeases != 1 {
-				t.Errorf("%s: the preview ends %d leases and lists %d apart, want 0 and 1", body, got.Leases, got.OrphanLeases)
+			if got.Leases != ending || got.OrphanLeases != 1-ending {
+				t.Errorf("%s: the preview ends %d leases and lists %d apart, want %d and %d", body, got.Leases, got.OrphanLeases, ending, 1-ending)
 			}
 
 			r.root("POST", "sys/leases/revoke-search", body)
-			if !r.isValid(service) {
-				t.Errorf("%s has ended the orphan", body)
+			if valid := r.isValid(service); valid != (ending == 0) {
+				t.Errorf("after %s, the token is valid: %t", body, valid)
 			}
 		}
 	})
@@ -93,16 +94,15 @@ func TestOrphansBelowEndByTheirLoginAfterItsMethodIsDisabled(t *testing.T) {
 	})
 }
 
-func TestOrphansFollowTheMoveOfTheirCreatorsMethod(t *testing.T) {
+func TestOrphansKeepThePathThatTheirCreatorsMethodHadBeforeAMove(t *testing.T) {
 	withCarol(t, feature.Current, func(t *testing.T, r *rig, login string) {
 		orphan := r.createWith(login, "auth/token/create-orphan", "app")
 		stop := r.Lead()
 		want(t, "the move", r.root("POST", "sys/remount", `{"from":"auth/corp","to":"auth/people"}`), 200)
 		stop()
 		r.Settle()
-		r.logInAs(person{"", "people", "carol"})
 
-		got := r.root("POST", "sys/leases/revoke-search", `{"auth":"people/carol","include_orphans":true}`)
+		got := r.root("POST", "sys/leases/revoke-search", carolAndOrphans)
 		if r.isValid(orphan) {
 			t.Errorf("her orphan is still valid after %d %s", got.status, got.text)
 		}

@@ -184,6 +184,13 @@ func (a *authorizer) checkPolicies(c *call) error {
 	}
 
 	d, path := a.decide(c, request, c.policyPrefix())
+
+	// A rule that denies a login by its path must also hold if the request puts a namespace before that.
+	if params := c.paramsWithPlainLogin(); params != nil && d.Allowed {
+		plain := request
+		plain.Params = params
+		d, path = a.decide(c, plain, c.policyPrefix())
+	}
 	if d.Unavailable {
 		return errCompileWait
 	}

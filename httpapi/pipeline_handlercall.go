@@ -113,9 +113,8 @@ func (c handlerCall) Capabilities(t *lease.Token, paths []string) (map[string][]
 	return c.pipeline.capabilities(c.call, t, paths)
 }
 
-func (c handlerCall) CheckAccessIn(ns *fsm.Namespace) (err error) {
-	c.within(ns, func() { err = c.pipeline.authorize.checkAccess(c.call) })
-	return err
+func (c handlerCall) CheckOrphansIn(ns *fsm.Namespace) error {
+	return c.pipeline.authorize.checkOrphansIn(c.call, ns)
 }
 
 func (c handlerCall) Scope(mayRead func() bool) (*route.Scope, error) {

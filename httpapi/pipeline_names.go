@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"maps"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
@@ -53,7 +54,7 @@ func (c *call) storedValue(f *field.Field, text string) string {
 		return strings.TrimSuffix(c.stored(engines.Names.QuotaPath, text), "/*")
 	case strings.HasPrefix(c.route.Path, route.RateQuotaPath) && f.Name == "path":
 		return c.stored(engines.Names.QuotaPath, text)
-	case !strings.HasPrefix(c.route.Path, "sys/leases/") && !strings.HasPrefix(c.route.Canonical, "sys/leases/"):
+	case !c.selectsLeases():
 		return text
 	}
 
@@ -81,4 +82,30 @@ func (c *call) storedValue(f *field.Field, text string) string {
 		}, text)
 	}
 	return text
+}
+
+// selectsLeases reports whether the call's route is one below sys/leases/, whose parameters select leases.
+func (c *call) selectsLeases() bool {
+	return c.route != nil && (strings.HasPrefix(c.route.Path, "sys/leases/") || strings.HasPrefix(c.route.Canonical, "sys/leases/"))
+}
+
+// paramsWithPlainLogin returns the parameters of a call whose criterion auth begins with a namespace, without that. For any other call it
+// returns nil.
+func (c *call) paramsWithPlainLogin() map[string]any {
+	auth, _ := c.params["auth"].(string)
+	if auth == "" || !c.selectsLeases() {
+		return nil
+	}
+
+	plain := c.stored(func(n engines.Names, name string) string {
+		_, login := n.CutHome(name)
+		return login
+	}, auth)
+	if plain == auth {
+		return nil
+	}
+
+	params := maps.Clone(c.params)
+	params["auth"] = plain
+	return params
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/describe"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/policy"
@@ -33,9 +34,14 @@ func (p *pipeline) previewInstead(c *call) (route.Response, error) {
 
 // preview returns a summary of what would end if the leases that match the criteria were revoked.
 func (p *pipeline) preview(c *call, of lessor.Criteria) (route.Response, error) {
-	found, err := p.lessor.Preview(c.ctx, c.ns.ID, of, c.basis.now)
+	coversOrphansIn := func(ns *fsm.Namespace) error { return p.authorize.checkOrphansIn(c, ns) }
+	found, err := p.lessor.Preview(c.ctx, c.ns.ID, of, c.basis.now, coversOrphansIn)
 	if err != nil {
 		return route.Response{}, err
+	}
+
+	if found.OrphansLeftOut {
+		c.tellNotCovered(orphansLeftOut)
 	}
 	c.tellNoneFound(found.Leases == 0)
 	c.tellCriteria(of)

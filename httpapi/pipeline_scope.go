@@ -59,6 +59,20 @@ func (a *authorizer) scopeOf(c *call, mayRead func() bool) (*route.Scope, error)
 	return s, nil
 }
 
+// checkOrphansIn returns an error unless a call may cover a holder's orphans in a namespace below. They depend on no token of the call's
+// namespace, so that takes the right to make the same call in theirs.
+func (a *authorizer) checkOrphansIn(c *call, ns *fsm.Namespace) error {
+	err := a.checkAccessIn(c, ns)
+	if err == nil || lease.CodeOf(err) != lease.Denied {
+		return err
+	}
+
+	// The policy's own refusal would name the namespace to a caller who may not see it.
+	return route.Denied(orphansLeftOut + c.suchAs([]*fsm.Namespace{ns}))
+}
+
+const orphansLeftOut = "the holder has orphan tokens in namespaces below, where the token may not make this call"
+
 // cover adds a namespace to a scope.
 func cover(s *route.Scope, ns *fsm.Namespace) {
 	s.Namespaces = append(s.Namespaces, ns)

@@ -2,6 +2,7 @@ package lessor
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -29,45 +30,74 @@ func (l *Lessor) checkHolder(ctx context.Context, of Criteria, s fsm.Search) err
 		lease.Printable(of.DisplayName), strings.Join(namesakes, " or "))
 }
 
-// namesakes returns the auth methods whose logins have active leases that a search finds by their display name, as the criterion Auth takes
-// them. It may return none in place of one.
-func (l *Lessor) namesakes(ctx context.Context, s fsm.Search) (methods []string, err error) {
+// namesakes returns the auth methods whose logins have active leases that a revocation finds by their display name, as the criterion Auth
+// takes them. It may return none in place of one.
+func (l *Lessor) namesakes(ctx context.Context, s fsm.Search) (methods []string, _ error) {
+	byMethod, err := l.splitByMethod(ctx, s)
+	if err != nil || len(byMethod) < 2 {
+		return nil, err
+	}
+
+	// The other criteria may rule a login out.
+	for _, method := range slices.Sorted(maps.Keys(byMethod)) {
+		for _, one := range byMethod[method] {
+			hasLeases, err := l.findsActive(ctx, one, nil)
+			if err != nil {
+				return nil, err
+			}
+			if hasLeases {
+				methods = append(methods, method)
+				break
+			}
+		}
+	}
+	return methods, nil
+}
+
+// splitByMethod divides a search by a display name among the auth methods at which logins have that name. It goes by an index. A method has
+// a further search for each namespace below whose orphans s includes.
+func (l *Lessor) splitByMethod(ctx context.Context, s fsm.Search) (map[string][]fsm.Search, error) {
 	if s.DisplayName == "" || s.Reach == lease.TokenOnly {
 		return nil, nil
 	}
 
-	var logins []lease.Holder
-	l.replica.Read(func(v *fsm.View) { logins = v.LoginsCalled(s.Namespace, &s.Criteria) })
-	if len(logins) < 2 {
-		return nil, nil
-	}
+	byMethod := map[string][]fsm.Search{}
+	split := func(s fsm.Search) {
+		var logins []lease.Holder
+		l.replica.Read(func(v *fsm.View) { logins = v.LoginsCalled(s.Namespace, &s.Criteria) })
 
-	// Other criteria may leave only one of them.
-	for _, login := range logins {
-		s.Login.Auth, s.LoginNamespace = login.Auth, login.Namespace
-		hasLeases, err := l.findsActive(ctx, s)
-		if err != nil {
-			return nil, err
-		}
-		if hasLeases {
-			methods = append(methods, strings.TrimSuffix(login.Namespace, "/")+"/"+strings.TrimSuffix(login.Auth, "/"))
+		for _, login := range logins {
+			s.Login.Auth, s.LoginNamespace = login.Auth, login.Namespace
+			method := strings.TrimSuffix(login.Namespace, "/") + "/" + strings.TrimSuffix(login.Auth, "/")
+			byMethod[method] = append(byMethod[method], s)
 		}
 	}
 
-	slices.Sort(methods)
-	return methods, nil
+	split(s)
+	if s.Reach != lease.WithOrphans {
+		return byMethod, nil
+	}
+	return byMethod, l.eachOrphanedBelow(ctx, s, func(_ *fsm.Namespace, orphans fsm.Search) error {
+		split(orphans)
+		return nil
+	})
 }
 
-// findsActive reports whether a search for a holder finds an active lease.
-func (l *Lessor) findsActive(ctx context.Context, s fsm.Search) (bool, error) {
+// findsActive reports whether a search for a holder finds an active lease. skip, unless it is nil, rules out some.
+func (l *Lessor) findsActive(ctx context.Context, s fsm.Search, skip func(*fsm.View, *lease.Lease) bool) (bool, error) {
 	// In the order of issue, a search goes through the holder's leases alone.
-	s.Status, s.Order, s.Limit, s.Now = lease.Active, fsm.ByIssue, 1, l.replica.Now()
+	s.Status, s.Order, s.Limit, s.Now = lease.Active, fsm.ByIssue, previewStep, l.replica.Now()
 
 	for ctx.Err() == nil {
 		var found fsm.Found
-		l.replica.Read(func(v *fsm.View) { found = v.Search(&s) })
-		if len(found.Leases) > 0 || !found.More {
-			return len(found.Leases) > 0, nil
+		var hasOne bool
+		l.replica.Read(func(v *fsm.View) {
+			found = v.Search(&s)
+			hasOne = slices.ContainsFunc(found.Leases, func(le *lease.Lease) bool { return skip == nil || !skip(v, le) })
+		})
+
+		if hasOne || !found.More {
+			return hasOne, nil
 		}
 		s.After = found.Next
 	}

@@ -38,13 +38,14 @@ type Preview struct {
 	NearestNames []string // if a display name finds nothing: similar ones that have leases
 
 	// OrphanLeases end only if the criteria include the holder's orphans. Then the other fields count them too.
-	OrphanLeases int
-	Orphans      []Group // the largest groups of them first, by the name and the namespace of their orphan
+	OrphanLeases   int
+	Orphans        []Group // the largest groups of them first, by the name and the namespace of their orphan
+	OrphansLeftOut bool    // there are others in namespaces that the OrphanCheck has denied
 }
 
 // Preview returns what revoking the leases that match would end, and changes nothing. It looks at the state in short steps, so it
 // is not one point in time.
-func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.Time) (*Preview, error) {
+func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.Time, check OrphanCheck) (*Preview, error) {
 	p := newPreviewing(now)
 
 	var err error
@@ -72,8 +73,8 @@ func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.
 	if err := l.checkHolder(ctx, of, p.search); err != nil {
 		return nil, err
 	}
-	if err := l.countPreview(ctx, p); err != nil {
-		return nil, &lease.Error{Code: lease.Unavailable, Message: "the preview timed out: narrow it by a prefix or a mount", Err: err}
+	if err := l.countPreview(ctx, p, check); err != nil {
+		return nil, err
 	}
 	p.out.Leases = max(p.out.Leases, p.known)
 
@@ -88,8 +89,8 @@ func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.
 	return p.out, nil
 }
 
-// countPreview counts the leases of a preview, and takes its sample. It fails only if ctx ends.
-func (l *Lessor) countPreview(ctx context.Context, p *previewing) error {
+// countPreview counts the leases of a preview, and takes its sample.
+func (l *Lessor) countPreview(ctx context.Context, p *previewing, check OrphanCheck) error {
 	// If the counters know the number of leases, a sample is enough for the groups. spread takes it from a range of IDs, so it cannot
 	// select by role.
 	if p.known > previewSample && p.search.Role == "" {
@@ -102,11 +103,11 @@ func (l *Lessor) countPreview(ctx context.Context, p *previewing) error {
 		return err
 	}
 	if s.Reach == lease.WithOrphans {
-		if err := l.countOrphansBelow(ctx, s, p); err != nil {
+		if err := l.countOrphansBelow(ctx, s, p, check); err != nil {
 			return err
 		}
 	}
-	return l.previewOrphans(ctx, s, p.out)
+	return l.previewOrphans(ctx, s, p.out, check)
 }
 
 type mountRole struct{ mountID, role string }
@@ -212,7 +213,11 @@ func (p *previewing) countAll(ctx context.Context, read func(func(*fsm.View))) e
 			return nil
 		}
 	}
-	return ctx.Err()
+
+	if ctx.Err() != nil {
+		return &lease.Error{Code: lease.Unavailable, Message: "the preview timed out: narrow it by a prefix or a mount", Err: ctx.Err()}
+	}
+	return nil
 }
 
 // find runs a search in a goroutine, and sends the leases of each step on the channel that it returns. So it looks for the next ones while

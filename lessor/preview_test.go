@@ -19,7 +19,7 @@ func TestPreviewCountsDependents(t *testing.T) {
 	child := w.NewToken(parent.Token, tokens.Request{Policies: []string{"root"}, DisplayName: "child", TTL: time.Hour})
 	w.Issue(w.Enable("db", "fake", lease.MountConfig{}), "creds/ci", child.Token, nil)
 
-	p, err := w.Lessor.Preview(t.Context(), "", lessor.Criteria{Accessor: parent.Token.Accessor}, w.Clock.Now())
+	p, err := w.Lessor.Preview(t.Context(), "", lessor.Criteria{Accessor: parent.Token.Accessor}, w.Clock.Now(), nil)
 	if err != nil {
 		t.Fatalf("preview by accessor: %v", err)
 	}
@@ -36,7 +36,7 @@ func TestPreviewCountsDependents(t *testing.T) {
 		t.Errorf("examples = %+v, want 3", p.Examples)
 	}
 
-	p, err = w.Lessor.Preview(t.Context(), "", lessor.Criteria{Prefix: "auth/token"}, w.Clock.Now())
+	p, err = w.Lessor.Preview(t.Context(), "", lessor.Criteria{Prefix: "auth/token"}, w.Clock.Now(), nil)
 	if err != nil || p.Leases != 4 { // with the root token's
 		t.Errorf("got %+v %v, want each lease once", p, err)
 	}
@@ -51,7 +51,7 @@ func TestPreviewWarnsOnlyOfConnectionsThatItConcerns(t *testing.T) {
 	w.OpenBreaker(t, db, "dead")
 
 	for prefix, want := range map[string]int{"db/creds/well": 0, "db/creds/dead": 1, "db": 1} {
-		p, err := w.Lessor.Preview(t.Context(), "", lessor.Criteria{Prefix: prefix}, w.Clock.Now())
+		p, err := w.Lessor.Preview(t.Context(), "", lessor.Criteria{Prefix: prefix}, w.Clock.Now(), nil)
 		switch {
 		case err != nil:
 			t.Errorf("%s: %v", prefix, err)
@@ -100,7 +100,7 @@ func TestPreviewByLogin(t *testing.T) {
 		{lessor.Criteria{Address: "10.0.0.1"}, 4}, // anna's three, and one of ben's
 		{lessor.Criteria{Address: "10.0.0.0/24"}, 6},
 	} {
-		p, err := w.Lessor.Preview(t.Context(), "", c.Criteria, w.Clock.Now())
+		p, err := w.Lessor.Preview(t.Context(), "", c.Criteria, w.Clock.Now(), nil)
 		if err != nil || p.Leases != c.want {
 			t.Errorf("%+v: got %+v %v, want %d leases", c.Criteria, p, err, c.want)
 		}
@@ -119,7 +119,7 @@ func TestPreviewCountsWhatForceForgets(t *testing.T) {
 	w.Issue(db, "creds/ci", w.Root(), nil)
 	for _, want := range []int{2, 0} {
 		for _, of := range []lessor.Criteria{{Prefix: "db/creds"}, {Mount: "db"}} {
-			if p, err := w.Lessor.Preview(t.Context(), "", of, w.Clock.Now()); err != nil || p.Undestroyed != want {
+			if p, err := w.Lessor.Preview(t.Context(), "", of, w.Clock.Now(), nil); err != nil || p.Undestroyed != want {
 				t.Errorf("%+v: got %+v %v, want %d undestroyed", of, p, err, want)
 			}
 		}

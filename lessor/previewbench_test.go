@@ -65,7 +65,7 @@ func BenchmarkPreview(b *testing.B) {
 		b.Run(of.name, func(b *testing.B) {
 			begin := processorTime()
 			for b.Loop() {
-				p, err := w.Lessor.Preview(b.Context(), "", of.Criteria, w.Clock.Now())
+				p, err := w.Lessor.Preview(b.Context(), "", of.Criteria, w.Clock.Now(), nil)
 				if err != nil || p.Leases < of.leases {
 					b.Fatalf("got %+v %v, want %d leases", p, err, of.leases)
 				}

@@ -116,8 +116,8 @@ const maxJobText = 8 << 10
 type FoundOptions struct {
 	Sync   bool // return when all leases are gone, or at the first failure
 	AtMost int  // end nothing if more leases would end, those that depend on tokens included; 0: no limit
-	// RevokesIn is called before the orphans in a namespace below are revoked, and can refuse that. It is needed with Criteria.Orphans.
-	RevokesIn func(*fsm.Namespace) error
+	// CoversOrphansIn is needed with Criteria.Orphans.
+	CoversOrphansIn OrphanCheck
 	// Earlier is how far the call had come before a failover.
 	Earlier replica.Progress
 }
@@ -174,7 +174,7 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, di
 	open := func() (jobs []uint64, err error) {
 		revoked, err := l.openJob(ctx, o.Earlier, cmd, false)
 		if jobID = revoked.Job; err == nil && endsOrphans {
-			jobs, err = l.revokeOrphansBelow(ctx, s, cmd, &o)
+			jobs, err = l.revokeOrphansBelow(ctx, s, cmd, o.CoversOrphansIn)
 		}
 		return append([]uint64{jobID}, jobs...), err
 	}

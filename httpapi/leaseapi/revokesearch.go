@@ -38,15 +38,10 @@ func (h *leaseHandlers) revokeFound(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	// An orphan does not depend on a token of this namespace, so ending it takes the right to revoke in its own.
 	foundBelow := false
-	how.RevokesIn = func(ns *fsm.Namespace) error {
+	how.CoversOrphansIn = func(ns *fsm.Namespace) error {
 		foundBelow = true
-		err := c.CheckAccessIn(ns)
-		if err != nil {
-			c.TellHint("the holder has orphans in a namespace below, where the token may not make this call")
-		}
-		return err
+		return c.CheckOrphansIn(ns)
 	}
 
 	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, k))

@@ -105,8 +105,8 @@ type Caller interface {
 	Scope(mayRead func() bool) (*Scope, error)
 	// InEachOfScope calls do as if the call had been made in each namespace that Scope has returned, unless it runs out of time.
 	InEachOfScope(do func(*fsm.Namespace)) error
-	// CheckAccessIn returns an error unless the caller could make the same call in a namespace below.
-	CheckAccessIn(ns *fsm.Namespace) error
+	// CheckOrphansIn returns an error unless the call may cover a holder's orphans in a namespace below.
+	CheckOrphansIn(ns *fsm.Namespace) error
 	// VisibleNamespaces returns the sorted paths of the namespaces directly below, or at all levels, that the caller may list or use.
 	VisibleNamespaces(allLevels bool) ([]string, error)
 	// ShownNamespace returns the path of a namespace relative to the call's; "" for that itself, and for one that the caller may not see.

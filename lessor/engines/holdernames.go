@@ -26,15 +26,16 @@ func (n Names) Login(name string) lease.Login {
 }
 
 // CutHome splits a login that begins with its namespace, such as "root/auth/oidc" or "shop/auth/oidc/staff". home is the
-// lease.NamespaceName, and "" if the name has none. Then login is the whole name.
+// lease.NamespaceName of this namespace or one above. No other has logins with leases here, so for any other name it is "", and login is
+// the whole name.
 func (n Names) CutHome(name string) (home, login string) {
-	path, rest, found := strings.Cut(strings.Trim(name, "/"), "/"+mounts.AuthPath)
-	switch {
-	case !found:
-	case path == lease.NamespaceName(""):
-		return path, mounts.AuthPath + rest
-	case n.v.NamespaceByPath(path+"/") != nil:
-		return path + "/", mounts.AuthPath + rest
+	home, rest, found := strings.Cut(strings.Trim(name, "/"), "/"+mounts.AuthPath)
+	if home != lease.NamespaceName("") {
+		home += "/"
+	}
+
+	if found && (home == n.Namespace() || n.isBelow(home)) {
+		return home, mounts.AuthPath + rest
 	}
 	return "", name
 }
@@ -48,25 +49,36 @@ func (n Names) HomeOf(login lease.Login) string {
 	return n.Namespace()
 }
 
-// LoginAt is Login for an auth method of the namespace home, which may be one above. It also knows a method that was disabled while leases
-// of its logins are left. If home is "", the method may be in any namespace.
+// LoginAt is Login for an auth method of the namespace home, which is this one or one above. If home is "", the method may be in either.
 func (n Names) LoginAt(home, name string) lease.Login {
 	if home == n.Namespace() {
-		if login := n.Login(name); login.Auth != "" {
-			return login
-		}
+		return n.ownLogin(name)
 	}
 
 	ofLeases := n.v.LoginOfLeases(n.ns, home, authPath(name))
-	switch {
-	case home == "":
+	if home == "" {
 		return cmp.Or(ofLeases, n.Login(name))
+	}
 
 	// The caller must not learn which methods there are above, so a name that has no leases here stands for one that finds none.
-	case n.isBelow(home):
-		return cmp.Or(ofLeases, lease.Login{Auth: authPath(name) + "/"})
+	return cmp.Or(ofLeases, lease.Login{Auth: authPath(name) + "/"})
+}
+
+// ownLogin is Login, and also knows a method that is gone while leases of its logins are left, here or through orphans below.
+func (n Names) ownLogin(name string) lease.Login {
+	if login := n.Login(name); login.Auth != "" {
+		return login
 	}
-	return ofLeases
+
+	home, path := n.Namespace(), authPath(name)
+	login := n.v.LoginOfLeases(n.ns, home, path)
+	for _, ns := range n.v.NamespacesBelow(n.ns) {
+		if login.Auth != "" {
+			break
+		}
+		login = n.v.LoginOfLeases(ns.ID, home, path)
+	}
+	return login
 }
 
 // isBelow reports whether the namespace is below the one with a lease.NamespaceName.
@@ -79,14 +91,18 @@ func authPath(name string) string {
 	return "auth/" + strings.TrimPrefix(strings.Trim(name, "/"), "auth/")
 }
 
-// LoginPath returns the spelling in which policies compare a login, such as "kubernetes/builds". It has no namespace, so that a rule holds
-// with and without one. A name that LoginAt does not know only loses its "auth/" and the slashes at its ends.
+// LoginPath returns the spelling in which policies compare a login, such as "kubernetes/builds". Only a login above keeps its namespace. A
+// name that LoginAt does not know only loses its "auth/" and the slashes at its ends.
 func (n Names) LoginPath(name string) string {
-	_, name = n.CutHome(name)
+	home, name := n.CutHome(name)
 	if login := n.LoginAt("", name); login.Auth != "" {
 		name = login.Auth + login.Role
 	}
-	return strings.TrimPrefix(strings.Trim(name, "/"), "auth/")
+
+	if home != "" && home != n.Namespace() {
+		return strings.TrimSuffix(home, "/") + "/" + authPath(name)
+	}
+	return strings.TrimPrefix(authPath(name), mounts.AuthPath)
 }
 
 // DisplayName returns a display name in the spelling that the logins of this namespace have: see lease.FoldsDisplayNames.

@@ -20,9 +20,6 @@ type Principal struct {
 	name   *name       // shared with the other principals of its holder's name
 }
 
-// DisplayName returns the display name of the principal's tokens.
-func (p *Principal) DisplayName() string { return p.displayName }
-
 // Len returns the number of the principal's leases.
 func (p *Principal) Len() int { return p.count }
 
