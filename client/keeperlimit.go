@@ -57,8 +57,7 @@ func (s leaseState) latest() limit {
 
 // lifeOfNext returns how long another lease like this one can live. If this one was refused its first renewal, that is only its TTL.
 func (s leaseState) lifeOfNext() time.Duration {
-	wasRenewed := s.limit.end.Sub(s.sent) < s.limit.life-rounding
-	if !s.renewable && !wasRenewed {
+	if !s.renewable && !s.wasRenewed {
 		return s.ttl
 	}
 	return s.limit.life

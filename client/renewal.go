@@ -309,6 +309,7 @@ func (r *Renewer) handleProbe(now time.Time, f *flight, result itemResult) (move
 // extend records a successful renewal, and plans the next one.
 func (r *Renewer) extend(x expiry, secret *Secret) {
 	r.expiry = x
+	r.wasRenewed = true
 	r.planRenewal(x.sent)
 
 	if r.config.OnRenew != nil {

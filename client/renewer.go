@@ -65,6 +65,8 @@ type leaseState struct {
 	overlap time.Duration // what a Keeper wants the grace to be at least; 0 in other Renewers
 	limit   limit         // known only to the Renewer of a Keeper's credential
 
+	wasRenewed bool // at least one renewal has succeeded
+
 	denied  error // the refusal of a check, after earlier checks were allowed
 	failure error // the error of the last attempt that has failed since the lease was renewed
 	stuck   bool  // the cluster responds, but does not renew the lease
