@@ -98,7 +98,7 @@ func (k *Keeper) fallsBack(err error) bool {
 		return true
 
 	// After an outage a login works too, so it is tried again for as long as that leaves the overlap.
-	case (CodeOf(err) == Unavailable || CodeOf(err) == Uncertain) && k.hasReserve():
+	case (CodeOf(err) == Unavailable || CodeOf(err) == Uncertain) && k.reserve() > 0:
 		return false
 	}
 
@@ -107,11 +107,15 @@ func (k *Keeper) fallsBack(err error) bool {
 	return k.untilDue(s, false) <= 0 || (k.config.Handover != nil && k.untilReplacedEarly(s) <= 0)
 }
 
-// hasReserve reports whether the replacement can wait for another attempt, and still leave the overlap. Only a Handover plans for that.
-func (k *Keeper) hasReserve() bool {
+// reserve returns how long the replacement can wait and still leave the overlap, or 0. Only a Handover plans for that.
+func (k *Keeper) reserve() time.Duration {
 	s := k.credential.state()
+	if k.config.Handover == nil || s.err != nil || s.stuck {
+		return 0
+	}
+
 	needed := k.credential.overlap + s.fetchTime(k.loginTook+k.fetchTook)
-	return k.config.Handover != nil && s.err == nil && !s.stuck && clockUntil(s.latest().end) > needed
+	return max(clockUntil(s.latest().end), needed) - needed
 }
 
 // cutShortByToken reports whether the old token leaves a new credential too little time to be worth a change.

@@ -208,6 +208,11 @@ func (k *Keeper) nextPause() time.Duration {
 	fromExpiry := clockUntil(k.credential.end()).Abs()
 	pause = min(pause, max(fromExpiry/expiryPauseDivisor, shortestReplaceWait))
 
+	// A pause must not reach into the overlap, since the old token may still fetch in time if the logins go on failing.
+	if reserve := k.reserve(); reserve > 0 {
+		pause = min(pause, max(reserve, shortestReplaceWait))
+	}
+
 	return jitter(pause)
 }
 

@@ -88,9 +88,8 @@ func TestLoginsThatStayUnavailableLeaveTheOverlapToTheOldToken(t *testing.T) {
 		k := c.keep("", client.KeeperConfig{Login: onlyFirst, Handover: p.handOver})
 		defer k.Stop()
 
-		// The attempts are up to half a minute apart.
 		<-k.Changes()
-		if left := 4*time.Hour - time.Since(start); left < p.overlap-time.Minute {
+		if left := 4*time.Hour - time.Since(start); left < p.overlap {
 			t.Errorf("the first credential had %v left when the second came, want the overlap of %v", left, p.overlap)
 		}
 	})
