@@ -31,6 +31,9 @@ type held struct {
 	readAgain    time.Time     // when a secret without a lease, which has no Renewer, is fetched again
 	overdueSince time.Time     // since when such a secret has been due to change; zero if it is not
 
+	// overlapsPrevious is set for a credential that has replaced one which was still valid.
+	overlapsPrevious bool
+
 	// belowExpiringToken is set for a token whose look-up has shown that a token above it limits its life.
 	belowExpiringToken bool
 

@@ -119,10 +119,18 @@ func (k *Keeper) untilReplacedEarly(s leaseState) time.Duration {
 	overlap := min(k.credential.overlap, l.life/2)
 	needed := overlap + s.fetchTime(k.loginTook+k.fetchTook)
 	wanted := needed + s.ttl/2 + k.spreadOver(s.ttl/finalSpreadDivisor)
-	early := max(needed, min(wanted, l.life-overlap-rounding))
+	allowed := l.life - overlap - rounding
 
 	// However slow a fetch is, a new credential must not be due at once.
-	return clockUntil(l.end) - min(early, l.life/3*2)
+	most := l.life / 3 * 2
+
+	// A short life leaves no room for the spread, except in a credential that overlaps with no previous one. Later ones keep its offset.
+	if !k.credential.overlapsPrevious {
+		allowed += k.spreadOver(most - allowed)
+	}
+
+	early := max(needed, min(wanted, allowed))
+	return clockUntil(l.end) - min(early, most)
 }
 
 // hasNoLease reports whether a secret is neither a lease nor a token, as the password of a static role.

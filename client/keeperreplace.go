@@ -182,6 +182,7 @@ func (k *Keeper) changeOver(h *held) {
 	var overlap time.Duration
 	if old.alive() {
 		k.attempts = 0
+		h.overlapsPrevious = true
 		overlap = old.overlap
 		if k.config.Handover == nil {
 			usualOverlap := min(old.state().ttl/overlapDivisor, clockUntil(old.end()))
