@@ -34,6 +34,9 @@ type held struct {
 	// overlapsPrevious is set for a credential that has replaced one which was still valid.
 	overlapsPrevious bool
 
+	// lifeIfRenewed is the life of a credential whose Handover was told only its TTL, because no renewal was expected; otherwise 0.
+	lifeIfRenewed time.Duration
+
 	// belowExpiringToken is set for a token whose look-up has shown that a token above it limits its life.
 	belowExpiringToken bool
 

@@ -51,6 +51,9 @@ type KeeperConfig struct {
 	// Overlap. Up to half of that life is certain. If it fails, the new credential is revoked, and the old one stays. It cannot be used
 	// with NoReplace.
 	//
+	// If the last credential could never be renewed, the life of the next is taken to be its TTL. If that one is renewed after all,
+	// Handover gets it a second time, with its whole life. A failure then only leaves the overlap as it was.
+	//
 	// With Handover, Fetch may also return a secret without a lease, such as the password of a static role. Its life is 0, and it is
 	// fetched and handed over again after CheckInterval, or the ttl in its data if that is less. Without a Login, the Keeper ends only
 	// when the server refuses the token.

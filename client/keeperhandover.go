@@ -38,22 +38,40 @@ func (k *Keeper) handOver(ctx context.Context, h *held) (err error) {
 		if life, err = k.lookUpLife(ctx, h); err != nil {
 			return err
 		}
+
+		// A look-up does not show that no rule allows the renewals, but the last credential does.
+		if last := k.credential.state(); last.lifeOfNext() < last.limit.life {
+			h.lifeIfRenewed = life
+			life = h.renewer.ttl
+		}
 	}
 
 	k.callbacks.call(func() { h.overlap, err = k.config.Handover(h.secret, life) })
 	return err
 }
 
+// reviseOverlap asks the Handover again if the credential was renewed against expectation, as after a policy was corrected.
+func (k *Keeper) reviseOverlap() {
+	h := k.credential
+	if h.lifeIfRenewed == 0 || !h.state().wasRenewed {
+		return
+	}
+
+	var overlap time.Duration
+	var err error
+	k.callbacks.call(func() { overlap, err = k.config.Handover(h.secret, h.lifeIfRenewed) })
+	h.lifeIfRenewed = 0
+	if err != nil {
+		k.report(err)
+		return
+	}
+	h.overlap = overlap
+}
+
 // lookUpLife returns how long a new credential can live. If the server does not say, that is its TTL. Its Renewer is not started yet.
 func (k *Keeper) lookUpLife(ctx context.Context, h *held) (time.Duration, error) {
 	r := h.renewer
 	if h.token.limitedUses || r.c.limitedUses.Load() {
-		return r.ttl, nil
-	}
-
-	// A look-up does not show that no rule allows the renewals, but the last credential does.
-	last := k.credential.state()
-	if last.lifeOfNext() < last.limit.life {
 		return r.ttl, nil
 	}
 
@@ -75,7 +93,7 @@ func (k *Keeper) lookUpLife(ctx context.Context, h *held) (time.Duration, error)
 		return 0, fmt.Errorf("look up the new credential: %w", err)
 	default:
 		// The next check finds the limit. Until then, the credential is taken to be like the last one.
-		return cmp.Or(last.limit.life, r.ttl), nil
+		return cmp.Or(k.credential.state().limit.life, r.ttl), nil
 	}
 	return cmp.Or(r.limit.life, r.ttl), nil
 }

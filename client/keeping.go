@@ -101,6 +101,7 @@ func (k *Keeper) run() {
 		// The channel is taken before the state is read, so that no change in between is missed.
 		_, changed := k.current()
 		k.checkToken(k.life)
+		k.reviseOverlap()
 		wait, endErr := k.plan()
 		untilWarning := k.warnOfTokenEnd()
 
