@@ -142,7 +142,7 @@ func TestKeeperReplacesWhatWasRevoked(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t, time.Hour, 24*time.Hour)
-				k := c.keep("", client.KeeperConfig{Login: c.machine("2h", "24h")})
+				k := c.keep("", client.KeeperConfig{Login: c.machine("2h", "48h")})
 				defer k.Stop()
 				for range 100 { // nothing is wrong, so nothing is replaced
 					k.Check()
@@ -235,7 +235,7 @@ func TestKeeperOutlastsAnOutage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t, 10*time.Minute, 24*time.Hour)
-				login, failures := c.machine("30m", "24h"), new(atomic.Int32)
+				login, failures := c.machine("30m", "48h"), new(atomic.Int32)
 				k := c.keep("", client.KeeperConfig{Login: login, OnError: func(error) { failures.Add(1) }})
 
 				time.Sleep(test.from)
@@ -276,7 +276,7 @@ func TestKeeperOutlastsAnOutage(t *testing.T) {
 func TestKeeperSparesATargetThatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, time.Hour, 24*time.Hour)
-		k := c.keep("", client.KeeperConfig{Login: c.machine("2h", "24h")})
+		k := c.keep("", client.KeeperConfig{Login: c.machine("2h", "48h")})
 		c.Fake.Inject(fake.Fault{Action: fake.Create})
 		c.must("sys/leases/revoke-prefix/db", nil)
 		k.Check()

@@ -166,6 +166,9 @@ func TestAHandoverWaitsForTheEndOfTheOnlyCredentialThatAQuotaAllows(t *testing.T
 
 		// The second token has waited for more than two minutes by then, and would cut the credential short too.
 		c.wantLogins(3)
+		if got := p.lives[1]; got != 10*time.Minute {
+			t.Errorf("the second credential can live for %v, want 10m", got)
+		}
 	})
 }
 
