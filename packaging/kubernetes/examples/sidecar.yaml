@@ -50,7 +50,9 @@ spec:
             - -file=/run/shop/pg_service.conf=@/etc/shop/pg_service.template
           startupProbe: # the service waits for this
             exec:
-              command: [test, -s, /run/shop/pg_service.conf]
+              # Like "test -s", which a distroless image lacks: this only reads the file, and neither sends nor prints it.
+              command: [leasehold, write, -output-policy, probe, file=@/run/shop/pg_service.conf]
+            timeoutSeconds: 5
             periodSeconds: 1
             failureThreshold: 120
           env:
