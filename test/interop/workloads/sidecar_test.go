@@ -40,7 +40,8 @@ whoami() { psql service=app -tAc 'SELECT current_user'; }
 await() { for _ in {1..900}; do "$@" && return; sleep 0.1; done; cat log; return 1; }
 
 `+start+` &>log & sidecar=$!
-await `+probe+`
+probe() { `+probe+` &>/dev/null; }
+await probe
 first=$(whoami)
 { kill -KILL $sidecar; wait $sidecar; } 2>/dev/null || true
 whoami
