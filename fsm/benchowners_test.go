@@ -93,3 +93,29 @@ func BenchmarkOwnersMemory(b *testing.B) {
 		b.ReportMetric(manyNames.perLease, "bytes/lease")
 	})
 }
+
+// BenchmarkFindingHolders measures the entry that raises the feature level to feature.Holders. All of a million leases belong to child
+// tokens, which have ten each.
+func BenchmarkFindingHolders(b *testing.B) {
+	for b.Loop() {
+		b.StopTimer()
+		w := newWorld(b)
+		w.must(mountCommand(loginMount, "", "auth/up/", "login"), &command.SetFeatureLevel{Level: feature.Holders - 1})
+		for i := range benchAccounts {
+			w.must(benchLogin(fmt.Sprintf("t%d", i), i))
+		}
+
+		for i := range million / 10 {
+			child := fmt.Sprintf("child%d", i)
+			cmds := []fsm.Command{createToken(child, fmt.Sprintf("t%d", i%benchAccounts), time.Hour)}
+			for k := range 10 {
+				cmds = append(cmds, &command.Issue{Grant: grant(benchID(10*i+k), child, time.Hour)})
+			}
+			w.must(cmds...)
+			w.log = nil
+		}
+
+		b.StartTimer()
+		w.must(&command.SetFeatureLevel{Level: feature.Holders})
+	}
+}

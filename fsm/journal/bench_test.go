@@ -21,6 +21,7 @@ func BenchmarkHistory(b *testing.B) {
 				at := begin + lease.Time(n)*second/100
 				j.Append(&journal.Record{Seq: uint64(n), Time: at, Kind: journal.Revoked,
 					ID: fmt.Sprintf("database/creds/app-%d/%024d", n%50, n), Mount: "database/", Role: fmt.Sprint("app-", n%50),
+					Username: fmt.Sprintf("v-kubernet-app-%d-lh-0a1b2c3d-%024d", n%50, n),
 					From: lease.Origin{Requester: lease.Requester{
 						Accessor: fmt.Sprintf("%024d", owner), DisplayName: fmt.Sprint("kubernetes-service-", owner%2000),
 						Login: lease.Login{Auth: "auth/kubernetes/", Role: fmt.Sprint("service-", owner%2000)}},
