@@ -39,7 +39,8 @@ func TestTheNextLeaderEndsTheOrphansBelow(t *testing.T) {
 
 					want(t, "the revocation", f.ask("POST", "sys/leases/revoke-search?sync=true", "root", carolAndOrphans), 204)
 					if !f.struck.Load() || f.accepts(login) || f.accepts(orphan) || f.Lease(id) != nil {
-						t.Errorf("failover %t, login %t, orphan %t, lease %v", f.struck.Load(), f.accepts(login), f.accepts(orphan), f.Lease(id))
+						t.Errorf("failover %t, login %t, orphan %t, lease %v",
+							f.struck.Load(), f.accepts(login), f.accepts(orphan), f.Lease(id))
 					}
 				})
 			})

@@ -46,7 +46,9 @@ func TestARuleAgainstALoginAboveAlsoProtectsItsOrphans(t *testing.T) {
 				allowed_parameters  = { "auth" = ["corp"], "include_orphans" = [] }
 			}`)
 
-		want(t, "in the team", r.call("POST", "team/sys/leases/revoke-search", token, `{"auth":"root/auth/corp","include_orphans":true}`), 403)
+		direct := r.call("POST", "team/sys/leases/revoke-search", token, `{"auth":"root/auth/corp","include_orphans":true}`)
+		want(t, "in the team", direct, 403)
+
 		got := r.call("POST", "sys/leases/revoke-search", token, `{"auth":"corp","include_orphans":true}`)
 		if got.status != 403 || !r.isValid(orphan) {
 			t.Errorf("from above: got %d, and the orphan is valid: %t", got.status, r.isValid(orphan))
