@@ -12,33 +12,36 @@ import (
 // not hold up other commands.
 var countBudget = 1 << 19
 
-// checkAtMost returns an error if revoking what matches the criteria would end more than limit leases, or if counting them would exceed
+// checkAtMost returns an error if revoking what a search selects would end more than limit leases, or if counting them would exceed
 // countBudget.
-func (c *core) checkAtMost(namespace string, k *lease.Criteria, limit int) *lease.Error {
+func (c *core) checkAtMost(sel *lease.Selector, limit int) *lease.Error {
 	v, ended, looked := &View{c}, 0, 0
-	c.eachCandidate(namespace, k, func(l *lease.Lease) bool {
-		looked++
-		if l.Namespace == namespace && c.matches(l, k) {
-			// One lease beyond the limit is enough for the refusal, so the count may stop there.
-			ended += v.Affected(l, k, limit-ended+1)
+	for place := 0; ended <= limit && looked <= countBudget; place++ {
+		namespace, ok := sel.NamespaceAt(place)
+		if !ok {
+			break
 		}
-		return ended <= limit && looked <= countBudget
-	})
+
+		k := sel.CriteriaIn(namespace)
+		c.eachCandidate(namespace, k, func(l *lease.Lease) bool {
+			looked++
+			if l.Namespace == namespace && c.matches(l, k) && (place == 0 || !v.BelongsAbove(l)) {
+				// One lease beyond the limit is enough for the refusal, so the count may stop there.
+				ended += v.Affected(l, k, limit-ended+1)
+			}
+			return ended <= limit && looked <= countBudget
+		})
+	}
 
 	switch {
 	case ended > limit:
-		return TooManyToRevoke(limit)
+		return lease.Errorf(lease.Conflict, "this would revoke more than %d leases: nothing was revoked", limit).
+			WithCode(lease.CodeAtMostExceeded)
 	case looked > countBudget:
 		return lease.Errorf(lease.Limited, "more than %d leases would have to be scanned to count those that this revokes: "+
 			"nothing was revoked; name a prefix, a mount or a login too", countBudget)
 	}
 	return nil
-}
-
-// TooManyToRevoke returns the error for a revocation that would end more leases than its caller allows.
-func TooManyToRevoke(limit int) *lease.Error {
-	return lease.Errorf(lease.Conflict, "this would revoke more than %d leases: nothing was revoked", limit).
-		WithCode(lease.CodeAtMostExceeded)
 }
 
 // eachCandidate calls fn, until it returns false, with a set of leases that includes all living ones that match the criteria. The size of
@@ -55,7 +58,7 @@ func (c *core) eachCandidate(namespace string, k *lease.Criteria, fn func(*lease
 
 	// The index by path is used unless it leads to too many leases and the criteria say who requested them.
 	switch byPath := q.fromPath(); {
-	case byPath.count <= countBudget, k.Owner == "" && k.DisplayName == "" && k.Login.Auth == "":
+	case byPath.count <= countBudget && k.Reach != lease.OnlyOrphans, k.Owner == "" && k.DisplayName == "" && k.Login.Auth == "":
 		byPath.each(fn)
 
 	case k.Owner != "":

@@ -200,8 +200,8 @@ func (c *core) checkPrefixes() error {
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	bySearch := func(l *lease.Lease) bool {
 		return slices.ContainsFunc(slices.Collect(c.jobs.Sweeping), func(j *lease.Job) bool {
-			sel := j.Selector
-			return sel.Kind == lease.SelectFound && j.Covers() > l.Seq && sel.Namespace == l.Namespace && c.matches(l, sel.Criteria)
+			k := j.Selector.CriteriaIn(l.Namespace)
+			return k != nil && j.Covers() > l.Seq && c.matches(l, k)
 		})
 	}
 	for _, r := range c.byIssue() {

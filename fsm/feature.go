@@ -22,13 +22,11 @@ func LevelOf(cmd Command) uint32 {
 	if m, ok := cmd.(*command.CommitRestore); ok && m.KeepLeases {
 		return feature.KeptLeases
 	}
-	if m, ok := cmd.(*command.RevokeFound); ok && (m.Criteria.GetReach() != 0 || m.Criteria.GetAuthNamespace() != "") {
+	if m, ok := cmd.(*command.RevokeFound); ok && (namesHolder(m.Criteria) || len(m.OrphansIn) > 0) {
 		return feature.Holders
 	}
-	if m, ok := cmd.(*command.OpenJob); ok {
-		if k := m.Selector.GetCriteria(); k.GetReach() != 0 || k.GetAuthNamespace() != "" {
-			return feature.Holders
-		}
+	if m, ok := cmd.(*command.OpenJob); ok && (namesHolder(m.Selector.GetCriteria()) || m.Selector.GetOrphans() != nil) {
+		return feature.Holders
 	}
 	if m, ok := cmd.(*command.CreateToken); ok && (m.Creator != "" || m.Token.GetHolder() != nil) {
 		return feature.Holders
@@ -89,6 +87,9 @@ func LevelOf(cmd Command) uint32 {
 	// A message that is no command needs no level. EncodeCommand refuses it.
 	return 1
 }
+
+// namesHolder reports whether criteria have a field of feature.Holders.
+func namesHolder(k *command.Criteria) bool { return k.GetReach() != 0 || k.GetAuthNamespace() != "" }
 
 // raiseLevel raises the feature level. It never lowers it.
 func (c *core) raiseLevel(level uint32) {

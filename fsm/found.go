@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math"
+	"slices"
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table/jobs"
@@ -17,6 +18,11 @@ var maxFoundJobs = 64
 // If they are more than the caller expects, none has.
 func (c *core) applyRevokeFound(r *Result, m *command.RevokeFound) {
 	criteria := jobs.CriteriaFromRecord(m.Criteria)
+	sel := lease.Selector{Kind: lease.SelectFound, Namespace: m.Namespace, Display: m.Display, Criteria: &criteria}
+	if orphans, ok := c.orphansBelow(m.Namespace, criteria); ok && len(m.OrphansIn) > 0 {
+		sel.Orphans = &lease.OrphanSearch{Namespaces: slices.Compact(slices.Sorted(slices.Values(m.OrphansIn))), Criteria: orphans}
+	}
+
 	switch {
 	// A value without its label is no criterion: the search would ignore it.
 	case criteria == (lease.Criteria{}) || (criteria.Value != "" && criteria.Label == ""):
@@ -34,13 +40,11 @@ func (c *core) applyRevokeFound(r *Result, m *command.RevokeFound) {
 		r.Err = lease.Errorf(lease.Invalid, "only a prefix can be revoked by force")
 
 	case m.AtMost > 0:
-		r.Err = c.checkAtMost(m.Namespace, &criteria, int(min(m.AtMost, math.MaxInt32)))
+		r.Err = c.checkAtMost(&sel, int(min(m.AtMost, math.MaxInt32)))
 	}
 	if r.Err != nil {
 		return
 	}
-
-	sel := lease.Selector{Kind: lease.SelectFound, Namespace: m.Namespace, Display: m.Display, Criteria: &criteria}
 
 	// A search for nothing but a prefix becomes an ordinary job for that prefix. Its leases are then counted as revoked at once.
 	if onlyPrefix(criteria) {
@@ -61,12 +65,14 @@ var lookFactor = 16
 // found looks at the next leases in order of IDs, ends those that match the search, and reports whether there may be more. It
 // stops at a token, whose descendants are processed first.
 func (s *sweep) found() bool {
-	sel := s.j.Selector
+	sel := &s.j.Selector
+	namespace, _ := sel.NamespaceAt(s.j.Place)
+	k := sel.CriteriaIn(namespace)
 
 	// The leases are collected first, because ending one changes the index that is being read.
 	var found []*lease.Lease
 	looked, token := 0, false
-	s.c.leases.Within(sel.Namespace, sel.Criteria.Prefix, s.j.Cursor, func(l *lease.Lease) bool {
+	s.c.leases.Within(namespace, k.Prefix, s.j.Cursor, func(l *lease.Lease) bool {
 		// The step before this one has looked at the lease at the cursor.
 		if l.ID == s.j.Cursor {
 			return true
@@ -74,7 +80,7 @@ func (s *sweep) found() bool {
 
 		looked++
 		s.j.Cursor = l.ID
-		if s.takes(l) && l.Seq < s.j.Covers() && s.c.matches(l, sel.Criteria) {
+		if s.takes(l) && l.Seq < s.j.Covers() && s.c.matches(l, k) {
 			found = append(found, l)
 			token = l.Kind == lease.OfToken
 		}
@@ -90,6 +96,13 @@ func (s *sweep) found() bool {
 		} else {
 			s.end(s.c.leases.Get(l.ID))
 		}
+	}
+
+	// At the end of one namespace, the search goes on with the next.
+	if _, hasNext := sel.NamespaceAt(s.j.Place + 1); looked == 0 && hasNext {
+		s.j.Place, s.j.Cursor = s.j.Place+1, ""
+		s.budget--
+		return true
 	}
 	return looked > 0
 }

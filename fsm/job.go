@@ -66,7 +66,8 @@ func (c *core) openFor(sel lease.Selector, cause lease.Cause, force bool) *lease
 	case lease.SelectPrefix:
 		ids = c.jobs.OfPrefix(sel.Namespace, sel.Value)
 	case lease.SelectFound:
-		if c.level >= feature.RepeatedSearches {
+		// An open job may not cover the same namespaces below.
+		if c.level >= feature.RepeatedSearches && sel.Orphans == nil {
 			ids = c.jobs.OfSearch(sel.Namespace, *sel.Criteria)
 		}
 	case lease.SelectMount:

@@ -206,11 +206,7 @@ func (v *View) Journal(j Journal, number uint64) (parts []journal.Part, next uin
 }
 
 // Describe returns a record of a lease as it is now. It belongs to no journal, so it has no number and no kind.
-func (v *View) Describe(l *lease.Lease) journal.Record {
-	rec := v.c.describe(l)
-	rec.Username = l.ExternalName()
-	return rec
-}
+func (v *View) Describe(l *lease.Lease) journal.Record { return v.c.describe(l) }
 
 // Expiring returns up to limit leases that are stored as pending or active and end no later than until, in the order of (ExpireTime, ID).
 // It begins behind the position (after, id). more is set if it has returned limit leases, so that there may be others.

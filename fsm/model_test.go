@@ -250,6 +250,10 @@ func describe(s *fsm.State) string {
 			if shown.Selector.Criteria != nil {
 				criteria, shown.Selector.Criteria = *shown.Selector.Criteria, nil
 			}
+			if orphans := shown.Selector.Orphans; orphans != nil {
+				fmt.Fprintf(&b, "orphans %+v: ", *orphans)
+				shown.Selector.Orphans = nil
+			}
 			fmt.Fprintf(&b, "job %+v %+v\n", shown, criteria)
 			return true
 		})

@@ -183,7 +183,8 @@ func (v *View) PauseCovering(j *lease.Job) *lease.Job {
 	}
 
 	s := pauseScan{v: v, wanted: func(l *lease.Lease) bool {
-		return reaches(j, l) || (sel.Kind == lease.SelectFound && l.Namespace == sel.Namespace && c.matches(l, sel.Criteria))
+		k := sel.CriteriaIn(l.Namespace)
+		return reaches(j, l) || (k != nil && c.matches(l, k))
 	}}
 
 	// The scans begin where the first lease of j can be.

@@ -330,6 +330,11 @@ func (h *history) revokeFound() fsm.Command {
 	}
 
 	cmd := &command.RevokeFound{Namespace: l.Namespace, Criteria: k, Cause: "revoked", Display: "search", Force: h.IntN(20) == 0}
+	if k.Reach == uint32(lease.WithOrphans) {
+		for _, ns := range h.v.NamespacesBelow(l.Namespace) {
+			cmd.OrphansIn = append(cmd.OrphansIn, ns.ID)
+		}
+	}
 	if h.exact() || k.MountId == "" {
 		cmd.AtMost = oneOf[uint64](h, 0, 1, 1, 2, 10)
 	}

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/leasehold/leasehold/fsm/table/mounts"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -120,14 +119,12 @@ func (v *View) LoginOf(t *lease.Token) (login lease.Login, namespace string) {
 // have leases in a namespace, which may be mounted above it, or disabled. home, unless it is "", names the namespace of the method. The
 // longest path of one wins, and the result is zero if there is none.
 func (v *View) LoginOfLeases(namespace, home, path string) lease.Login {
-	path += "/"
-
-	// No method has a path that is longer than a lease ID.
-	longest := strings.LastIndexByte(path[:min(len(path), lease.MaxIDLen+1)], '/') + 1
-	for end := longest; end > len(mounts.AuthPath); end = strings.LastIndexByte(path[:end-1], '/') + 1 {
-		method := path[:end]
-		if v.MayHaveLeases(namespace, &lease.Criteria{Login: lease.Login{Auth: method}, LoginNamespace: home}) {
-			return lease.Login{Auth: method, Role: lease.StoredName(method, strings.TrimSuffix(path[end:], "/"))}
+	// The path is that of a method, or ends in one segment for the role.
+	cut := strings.LastIndexByte(path, '/') + 1
+	method, role := path[:cut], path[cut:]
+	for _, login := range [...]lease.Login{{Auth: path + "/"}, {Auth: method, Role: lease.StoredName(method, role)}} {
+		if v.MayHaveLeases(namespace, &lease.Criteria{Login: lease.Login{Auth: login.Auth}, LoginNamespace: home}) {
+			return login
 		}
 	}
 	return lease.Login{}

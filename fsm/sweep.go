@@ -266,7 +266,7 @@ func (s *sweep) tree() {
 
 // nextRound makes a job start again with everything that it now covers: first the leases that it counts but its selector would not find
 // again, then those that the selector finds.
-func nextRound(j *lease.Job) { j.Round, j.Unmatched, j.Cursor = j.RepeatedBy, true, "" }
+func nextRound(j *lease.Job) { j.Round, j.Unmatched, j.Cursor, j.Place = j.RepeatedBy, true, "", 0 }
 
 // unmatched retries the next leases, in order of IDs, that the job counts and that the rest of the round will not find. It always returns
 // true, because the rest of the round follows.

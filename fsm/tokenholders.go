@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -53,8 +54,13 @@ func (c *core) hasExactName(tokenLease *lease.Lease) bool {
 
 // outlivesHolder returns Requester.Orphan for a token, which may be nil.
 func (c *core) outlivesHolder(t *lease.Token) bool {
-	// A login's own token inherits no holder. So if the topmost ancestor has one, the line to the login is broken.
-	return t != nil && !t.Holder.IsZero() && !c.topOf(t).Holder.IsZero()
+	if t == nil || t.Holder.IsZero() {
+		return false
+	}
+
+	// A token that was created as an orphan passes no login on. Any other line is broken if its top has inherited a holder, as the token
+	// of a login never has.
+	return t.Login == nil || !c.topOf(t).Holder.IsZero()
 }
 
 // topOf returns the ancestor of a token that has no parent, which may be the token itself.
@@ -67,6 +73,27 @@ func (c *core) topOf(t *lease.Token) *lease.Token {
 
 // TopOf returns the ancestor of a token that has no parent, which may be the token itself.
 func (v *View) TopOf(t *lease.Token) *lease.Token { return v.c.topOf(t) }
+
+// BelongsAbove reports whether a lease depends on an orphan in a namespace above its own, and so is counted and revoked with that.
+func (v *View) BelongsAbove(l *lease.Lease) bool {
+	t := v.Token(l.Owner)
+	return t == nil || v.TopOf(t).Namespace != l.Namespace
+}
+
+// orphansBelow returns the criteria for the orphans that a search in a namespace reaches in those below. It reaches them only if its holder
+// logs in there, and nothing narrows it.
+func (c *core) orphansBelow(namespace string, k lease.Criteria) (orphans lease.Criteria, ok bool) {
+	home := lease.NamespaceName((&View{c}).NamespacePath(namespace))
+	ok = k.Reach != lease.TokenOnly && k.OnlyNamesRequester() && cmp.Or(k.LoginNamespace, home) == home
+
+	k.Reach, k.LoginNamespace = lease.OnlyOrphans, home
+	return k, ok
+}
+
+// OrphansBelow returns the criteria for the orphans that a search in a namespace reaches in those below, if it reaches any.
+func (v *View) OrphansBelow(namespace string, k lease.Criteria) (orphans lease.Criteria, ok bool) {
+	return v.c.orphansBelow(namespace, k)
+}
 
 // isOrphaned returns Requester.Orphan for a lease, at less cost than the whole Requester.
 func (c *core) isOrphaned(l *lease.Lease) bool {
@@ -120,7 +147,12 @@ func (c *core) findHolders() {
 func (c *core) passOn(holder lease.SharedHolder, hash string) {
 	children := slices.Collect(func(yield func(string) bool) { c.tokens.Children(hash, "", yield) })
 	for _, child := range children {
+		// A child from below feature.Requesters has no login, and so would pass for an orphan.
 		next := *c.tokens.Get(child)
+		if next.Login == nil {
+			continue
+		}
+
 		next.Holder = holder
 		c.tokens.Put(&next)
 		c.passOn(holder, child)

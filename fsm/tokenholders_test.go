@@ -114,3 +114,29 @@ func TestANameInAnotherCaseIsAnotherHolder(t *testing.T) {
 	w.must(revokeLocksOf("up-ci", lease.WithOrphans))
 	w.wantStatus("revoking", "locks/own", "locks/inherited")
 }
+
+func TestOneJobEndsOrphansInSeveralNamespacesAcrossRestarts(t *testing.T) {
+	w := annsWorld(t, feature.Holders)
+	namespaces := []string{"n1", "n2", "n3"}
+	for _, ns := range namespaces {
+		orphan := createToken("in-"+ns, "", time.Hour)
+		orphan.Token.Namespace, orphan.Creator = ns, "child"
+		w.must(createNamespace(ns, ns+"/"), orphan)
+	}
+
+	k := &command.Criteria{DisplayName: "up-ann", Reach: uint32(lease.WithOrphans)}
+	job := w.must(&command.RevokeFound{Criteria: k, Cause: "revoked", OrphansIn: []string{"n3", "n1"}})[0].Job
+
+	for job.State == lease.JobSweeping {
+		if w.alive("ann") || w.alive("in-n1") || !w.alive("in-n2") || w.alive("in-n3") {
+			t.Fatalf("with the job at %+v, the valid tokens are not just the one in n2", job)
+		}
+		w.s = restoredCopy(t, w.s)
+		job = w.must(&command.Sweep{Epoch: w.epoch(), Job: job.ID, Limit: 1})[0].Job
+	}
+
+	// These are ann's three tokens, her lease, and two orphans.
+	if job.State != lease.JobFinished || job.Done != 6 {
+		t.Errorf("got %+v, want a finished job of 6 leases", job)
+	}
+}

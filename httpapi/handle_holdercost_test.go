@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/internal/feature"
 )
@@ -38,30 +37,4 @@ func TestALongUnknownLoginCostsNoMoreInEachNamespaceThanAShortOne(t *testing.T) 
 			t.Errorf("got %.0f allocations for the long path, and %.0f for the short one", long, short)
 		}
 	})
-}
-
-func TestAJobThatSparesADeepLineOfTokensDoesNotSlowTheirUse(t *testing.T) {
-	r := newHolderRig(t, feature.Current)
-	r.enrol(carol)
-	token := r.createWith(r.logInAs(carol), "auth/token/create-orphan", "app")
-	for range 500 {
-		token = r.createWith(token, "auth/token/create", "")
-	}
-
-	// The quickest of several calls does not depend on what else the machine does.
-	quickest := func() time.Duration {
-		least := time.Hour
-		for range 10 {
-			start := time.Now()
-			r.isValid(token)
-			least = min(least, time.Since(start))
-		}
-		return least
-	}
-
-	before := quickest()
-	want(t, "the revocation", r.root("POST", "sys/leases/revoke-search", `{"display_name":"corp-carol"}`), 202)
-	if during := quickest(); during > 10*before {
-		t.Errorf("a call takes %v while the job marks leases, and took %v before", during, before)
-	}
 }

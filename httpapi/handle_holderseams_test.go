@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/internal/feature"
@@ -171,11 +170,7 @@ func TestOrphansEndInMoreNamespacesThanSearchesCanMarkAtOnce(t *testing.T) {
 			orphans = append(orphans, r.createWith(login, fmt.Sprintf("t%d/auth/token/create-orphan", i), "app"))
 		}
 
-		// The marking falls behind, as it does in namespaces with many leases.
-		stop := make(chan func(), 1)
-		time.AfterFunc(time.Second, func() { stop <- r.Lead() })
-		defer func() { (<-stop)() }()
-
+		// No leader marks leases here, so the command alone must end them.
 		want(t, "the revocation", r.root("POST", "sys/leases/revoke-search", carolAndOrphans), 202)
 
 		valid := 0

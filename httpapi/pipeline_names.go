@@ -92,20 +92,32 @@ func (c *call) selectsLeases() bool {
 // paramsWithPlainLogin returns the parameters of a call whose criterion auth begins with a namespace, without that. For any other call it
 // returns nil.
 func (c *call) paramsWithPlainLogin() map[string]any {
-	auth, _ := c.params["auth"].(string)
-	if auth == "" || !c.selectsLeases() {
+	home, login := c.loginCriterion()
+	if home == "" {
 		return nil
 	}
+	return c.paramsWithLogin(login)
+}
 
-	plain := c.stored(func(n engines.Names, name string) string {
-		_, login := n.CutHome(name)
-		return login
-	}, auth)
-	if plain == auth {
-		return nil
+// paramsWithFullLogin returns the parameters of a call. If its criterion auth has no namespace, it gets that of the call.
+func (c *call) paramsWithFullLogin() map[string]any {
+	home, login := c.loginCriterion()
+	if home != "" || login == "" {
+		return c.params
 	}
+	return c.paramsWithLogin(engines.LoginIn(lease.NamespaceName(c.ns.Path), login))
+}
 
+// loginCriterion returns the criterion auth of a call, as engines.Names.CutHome splits it. Both results are "" if there is none.
+func (c *call) loginCriterion() (home, login string) {
+	if auth, _ := c.params["auth"].(string); auth != "" && c.selectsLeases() && c.engines != nil {
+		c.engines.ReadNames(c.ns.ID, func(n engines.Names) { home, login = n.CutHome(auth) })
+	}
+	return home, login
+}
+
+func (c *call) paramsWithLogin(auth string) map[string]any {
 	params := maps.Clone(c.params)
-	params["auth"] = plain
+	params["auth"] = auth
 	return params
 }

@@ -62,7 +62,12 @@ func (a *authorizer) scopeOf(c *call, mayRead func() bool) (*route.Scope, error)
 // checkOrphansIn returns an error unless a call may cover a holder's orphans in a namespace below. They depend on no token of the call's
 // namespace, so that takes the right to make the same call in theirs.
 func (a *authorizer) checkOrphansIn(c *call, ns *fsm.Namespace) error {
+	// There, the same login is named with its namespace.
+	sent := c.params
+	c.params = c.paramsWithFullLogin()
 	err := a.checkAccessIn(c, ns)
+	c.params = sent
+
 	if err == nil || lease.CodeOf(err) != lease.Denied {
 		return err
 	}

@@ -113,7 +113,7 @@ func (l *Lessor) FoundNothing(ctx context.Context, ns string, k Criteria, jobID 
 
 	countsNone := func() bool {
 		j, err := l.Job(ns, jobID)
-		return err == nil && j.Total == 0
+		return err == nil && j.Total == 0 && j.Selector.Orphans == nil
 	}
 
 	s := fsm.Search{Namespace: ns, Now: l.replica.Now(), Limit: 1}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/revocation"
 )
 
@@ -89,36 +90,31 @@ func (l *Lessor) leftoversIn(
 	return certain, possible, nil
 }
 
-// openAndWait calls open, which opens revocation jobs, and waits until all that the criteria cover is destroyed. It also waits for the
+// openJobAndWait opens a revocation job like openJob, and waits until all that the criteria cover is destroyed. It also waits for the
 // certain leftovers, and fails if an attempt at one has failed. Otherwise a revocation that has just failed would succeed when it is
 // repeated, since its tokens are gone by then.
-func (l *Lessor) openAndWait(ctx context.Context, ns string, of Criteria, open func() (jobs []uint64, err error)) error {
-	// The leftovers are looked up before and after the jobs. Some can be traced to their tokens only while those exist, and others only once
+func (l *Lessor) openJobAndWait(ctx context.Context, earlier replica.Progress, cmd fsm.Command, ns string, of Criteria) (Revoked, error) {
+	// The leftovers are looked up before and after the job. Some can be traced to their tokens only while those exist, and others only once
 	// an earlier job has marked them.
 	before, err := l.Leftovers(ctx, ns, of, l.replica.Now())
 	if err != nil {
-		return err
+		return Revoked{}, err
 	}
 
-	jobs, err := open()
+	revoked, err := l.openJob(ctx, earlier, cmd, true)
 	if err != nil {
-		return err
-	}
-	for _, job := range jobs {
-		if err := revocation.WaitForJob(ctx, l.replica, job); err != nil {
-			return err
-		}
+		return revoked, err
 	}
 
 	after, err := l.Leftovers(ctx, ns, of, l.replica.Now())
 	if err != nil {
-		return err
+		return revoked, err
 	}
 
 	for _, id := range append(before.Certain, after.Certain...) {
 		if err := revocation.WaitForLease(ctx, l.replica, id, 0); err != nil {
-			return err
+			return revoked, err
 		}
 	}
-	return nil
+	return revoked, nil
 }

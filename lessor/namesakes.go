@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/engines"
 )
 
 // checkHolder returns why a revocation, and so its preview, cannot go by the holder that criteria describe. s is the search for them.
@@ -68,7 +69,7 @@ func (l *Lessor) splitByMethod(ctx context.Context, s fsm.Search) (map[string][]
 
 		for _, login := range logins {
 			s.Login.Auth, s.LoginNamespace = login.Auth, login.Namespace
-			method := strings.TrimSuffix(login.Namespace, "/") + "/" + strings.TrimSuffix(login.Auth, "/")
+			method := engines.LoginIn(login.Namespace, login.Auth)
 			byMethod[method] = append(byMethod[method], s)
 		}
 	}

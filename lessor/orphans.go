@@ -1,36 +1,33 @@
 package lessor
 
 import (
-	"cmp"
 	"context"
-	"time"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/sleep"
 )
 
-// An orphan does not end with the login of its creator, and may be in any namespace below that. So where a revocation includes a holder's
-// orphans, it opens a further job in each namespace that has some.
+// An orphan does not end with the login of its creator, and may be in any namespace below that. So a revocation that includes a holder's
+// orphans names the namespaces that have some, and its job covers them there.
 
 // OrphanCheck returns an error unless a call may cover orphans in a namespace below its own. It is called only for those that have some.
 type OrphanCheck func(*fsm.Namespace) error
 
-// slotWait is how long a revocation of orphans pauses if too many searches are marking their leases.
-const slotWait = 20 * time.Millisecond
-
-// orphansOf returns the searches for the orphans of the holder that s describes: here for its own namespace, and elsewhere for each of below.
-// That has all namespaces further down, each before its descendants, if the holder logs in here and nothing narrows s. Otherwise it is empty.
-func orphansOf(v *fsm.View, s fsm.Search) (here, elsewhere fsm.Search, below []*fsm.Namespace) {
+// orphansHere returns the search for those of the leases of s that depend on its holder's orphans.
+func orphansHere(s fsm.Search) fsm.Search {
 	s.Reach, s.Order = lease.OnlyOrphans, fsm.ByIssue
-	here, elsewhere = s, s
+	return s
+}
 
-	elsewhere.LoginNamespace = lease.NamespaceName(v.NamespacePath(s.Namespace))
-	if s.OnlyNamesRequester() && cmp.Or(s.LoginNamespace, elsewhere.LoginNamespace) == elsewhere.LoginNamespace {
+// orphansBelow returns the namespaces below that of s in which it reaches its holder's orphans, and the search for those in each.
+func orphansBelow(v *fsm.View, s fsm.Search) (below []*fsm.Namespace, orphans fsm.Search) {
+	orphans = orphansHere(s)
+
+	var reaches bool
+	if orphans.Criteria, reaches = v.OrphansBelow(s.Namespace, s.Criteria); reaches {
 		below = v.NamespacesBelow(s.Namespace)
 	}
-	return here, elsewhere, below
+	return below, orphans
 }
 
 // knowsOrphans reports whether a search is for a holder, at a feature level that records who has created an orphan.
@@ -38,8 +35,7 @@ func knowsOrphans(s *fsm.Search) bool {
 	return s.Reach != lease.TokenOnly && s.Owner == "" && s.Accessor == ""
 }
 
-// eachOrphanedBelow calls do for each namespace below that of s in which its holder has valid orphans, with the search for them. It looks
-// into a namespace only after the calls for those above, whose orphans could create further ones there until they are revoked.
+// eachOrphanedBelow calls do for each namespace below that of s in which its holder has valid orphans, with the search for them.
 func (l *Lessor) eachOrphanedBelow(ctx context.Context, s fsm.Search, do func(*fsm.Namespace, fsm.Search) error) error {
 	if !knowsOrphans(&s) {
 		return nil
@@ -47,11 +43,11 @@ func (l *Lessor) eachOrphanedBelow(ctx context.Context, s fsm.Search, do func(*f
 
 	var orphans fsm.Search
 	var below []*fsm.Namespace
-	l.replica.Read(func(v *fsm.View) { _, orphans, below = orphansOf(v, s) })
+	l.replica.Read(func(v *fsm.View) { below, orphans = orphansBelow(v, s) })
 
 	for _, ns := range below {
 		orphans.Namespace = ns.ID
-		found, err := l.findsOrphans(ctx, orphans, belongsAbove)
+		found, err := l.findsOrphans(ctx, orphans, (*fsm.View).BelongsAbove)
 		if found {
 			err = do(ns, orphans)
 		}
@@ -72,68 +68,6 @@ func (l *Lessor) findsOrphans(ctx context.Context, s fsm.Search, skip func(*fsm.
 	return l.findsActive(ctx, s, skip)
 }
 
-// belongsAbove reports whether a lease depends on an orphan in a namespace above its own, and so is counted and revoked with that.
-func belongsAbove(v *fsm.View, le *lease.Lease) bool {
-	t := v.Token(le.Owner)
-	return t == nil || v.TopOf(t).Namespace != le.Namespace
-}
-
-// checkOrphansBelow returns why a revocation that includes orphans cannot end those in the namespaces below, or would end too many with
-// them. It is called before anything is revoked.
-func (l *Lessor) checkOrphansBelow(ctx context.Context, of Criteria, s fsm.Search, o *FoundOptions) error {
-	hasAny := false
-	err := l.eachOrphanedBelow(ctx, s, func(ns *fsm.Namespace, _ fsm.Search) error {
-		hasAny = true
-		return o.CoversOrphansIn(ns)
-	})
-	if err != nil || !hasAny || o.AtMost == 0 {
-		return err
-	}
-
-	// Each command can only count its own namespace.
-	p, err := l.Preview(ctx, s.Namespace, of, l.replica.Now(), o.CoversOrphansIn)
-	if err == nil && p.Leases > o.AtMost {
-		return fsm.TooManyToRevoke(o.AtMost)
-	}
-	return err
-}
-
-// revokeOrphansBelow opens a job like that of cmd in each namespace below in which the holder of s has orphans, and returns their IDs.
-func (l *Lessor) revokeOrphansBelow(ctx context.Context, s fsm.Search, cmd *command.RevokeFound, check OrphanCheck) (jobs []uint64, _ error) {
-	err := l.eachOrphanedBelow(ctx, s, func(ns *fsm.Namespace, orphans fsm.Search) error {
-		if err := check(ns); err != nil {
-			return err
-		}
-
-		job, err := l.openFurtherJob(ctx, &command.RevokeFound{
-			Namespace: ns.ID,
-			Criteria:  fsm.CriteriaRecord(&orphans.Criteria),
-			Cause:     cmd.Cause,
-			Display:   cmd.Display,
-		})
-		if err == nil {
-			jobs = append(jobs, job)
-		}
-		return err
-	})
-	return jobs, err
-}
-
-// openFurtherJob opens a job after the first one of a call. Only so many searches may mark leases at once, so it waits for its turn.
-func (l *Lessor) openFurtherJob(ctx context.Context, cmd *command.RevokeFound) (uint64, error) {
-	for {
-		// The command is no step of the call, whose result is the first job. After a failover, the next leader looks for what is left.
-		res := l.replica.ProposeAll(ctx, []fsm.Command{cmd})[0]
-		err := res.Failure()
-		if err == nil {
-			return res.Job.ID, nil
-		}
-		if lease.CodeOf(err) != lease.Limited || sleep.For(ctx, slotWait) != nil {
-			return 0, err
-		}
-	}
-}
-
 // MayHaveOrphans reports whether the holder that criteria describe has valid orphans that match them. It is also true if there is no time to
 // find out.
 func (l *Lessor) MayHaveOrphans(ctx context.Context, ns string, of Criteria) bool {
@@ -141,17 +75,13 @@ func (l *Lessor) MayHaveOrphans(ctx context.Context, ns string, of Criteria) boo
 	defer cancel()
 
 	s := fsm.Search{Namespace: ns}
-	var here fsm.Search
 	var err error
-	l.replica.Read(func(v *fsm.View) {
-		s.Criteria, s.Accessor, err = l.resolve(v, ns, of)
-		here, _, _ = orphansOf(v, s)
-	})
+	l.replica.Read(func(v *fsm.View) { s.Criteria, s.Accessor, err = l.resolve(v, ns, of) })
 	if err != nil || !knowsOrphans(&s) {
 		return false
 	}
 
-	found, err := l.findsOrphans(ctx, here, nil)
+	found, err := l.findsOrphans(ctx, orphansHere(s), nil)
 	if !found && err == nil {
 		err = l.eachOrphanedBelow(ctx, s, func(*fsm.Namespace, fsm.Search) error {
 			found = true

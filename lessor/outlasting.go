@@ -158,7 +158,7 @@ func (look *outlastingLook) atToken(v *fsm.View, hash string, withChildren bool)
 
 // atOrphansBelow looks at the orphans that the holder of a search has in the namespaces below.
 func (look *outlastingLook) atOrphansBelow(v *fsm.View, s fsm.Search) {
-	_, orphans, below := orphansOf(v, s)
+	below, orphans := orphansBelow(v, s)
 	for _, ns := range below {
 		if look.incomplete || !v.MayHaveLeases(ns.ID, &orphans.Criteria) {
 			continue

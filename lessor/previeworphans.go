@@ -11,7 +11,7 @@ import (
 
 // countOrphansBelow adds to p the leases of the orphans that the holder of s has in the namespaces below.
 func (l *Lessor) countOrphansBelow(ctx context.Context, s fsm.Search, p *previewing, check OrphanCheck) error {
-	p.isCountedElsewhere = belongsAbove
+	p.isCountedElsewhere = (*fsm.View).BelongsAbove
 
 	return l.eachOrphanedBelow(ctx, s, func(ns *fsm.Namespace, orphans fsm.Search) error {
 		// A revocation that spares orphans needs no right to them, so neither does its preview. It only does not show them.
@@ -37,7 +37,7 @@ func (l *Lessor) previewOrphans(ctx context.Context, s fsm.Search, out *Preview,
 	}
 
 	p := newPreviewing(s.Now)
-	l.replica.Read(func(v *fsm.View) { p.search, _, _ = orphansOf(v, s) })
+	p.search = orphansHere(s)
 
 	// An orphan ends in any case if the criteria have its own names.
 	usual := s.Criteria

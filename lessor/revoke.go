@@ -140,15 +140,15 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, di
 	l.replica.Read(func(v *fsm.View) { s.Criteria, s.Accessor, err = l.resolve(v, ns, search) })
 
 	// If an earlier attempt has committed the revocation, what the criteria name may have ended through it. That is no error.
+	var orphansIn []string
 	if o.Earlier.Done == nil {
+		if err == nil {
+			orphansIn, err = l.prepareFound(ctx, search, s, o.CoversOrphansIn)
+		}
 		if err != nil {
 			return 0, err
 		}
-		if err := l.checkFound(ctx, search, s, &o); err != nil {
-			return 0, err
-		}
 	}
-	endsOrphans := err == nil && s.Reach == lease.WithOrphans
 
 	defer l.replica.Measure(l.metrics.revokePrefix)()
 
@@ -162,6 +162,7 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, di
 	cmd := &command.RevokeFound{
 		Namespace: ns,
 		Criteria:  fsm.CriteriaRecord(&s.Criteria),
+		OrphansIn: orphansIn,
 		Cause:     string(cause),
 		Display:   display,
 		AtMost:    uint64(max(o.AtMost, 0)),
@@ -170,36 +171,33 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, di
 		return 0, err
 	}
 
-	// All jobs are opened before any is waited for, so that a target that is down leaves no orphan valid.
-	open := func() (jobs []uint64, err error) {
-		revoked, err := l.openJob(ctx, o.Earlier, cmd, false)
-		if jobID = revoked.Job; err == nil && endsOrphans {
-			jobs, err = l.revokeOrphansBelow(ctx, s, cmd, o.CoversOrphansIn)
-		}
-		return append([]uint64{jobID}, jobs...), err
-	}
-
+	var revoked Revoked
 	if o.Sync {
-		err = l.openAndWait(ctx, ns, search, open)
+		revoked, err = l.openJobAndWait(ctx, o.Earlier, cmd, ns, search)
 	} else {
-		_, err = open()
+		revoked, err = l.openJob(ctx, o.Earlier, cmd, false)
 	}
-	return jobID, err
+	return revoked.Job, err
 }
 
-// checkFound returns why the leases that match criteria cannot be revoked. s is the search for them.
-func (l *Lessor) checkFound(ctx context.Context, of Criteria, s fsm.Search, o *FoundOptions) error {
+// prepareFound returns why the leases that match criteria cannot be revoked, or else the IDs of the namespaces below in which orphans end
+// with them. s is the search for the criteria.
+func (l *Lessor) prepareFound(ctx context.Context, of Criteria, s fsm.Search, check OrphanCheck) (orphansIn []string, err error) {
 	if s.Accessor != "" {
-		return lease.Errorf(lease.Invalid,
+		return nil, lease.Errorf(lease.Invalid,
 			"accessor: no token has the accessor %q in this namespace or above it: if it has ended, its leases ended with it, "+
 				"and a preview shows whether their credentials are still to be destroyed",
 			lease.Printable(s.Accessor))
 	}
-
 	if err := l.checkHolder(ctx, of, s); err != nil || !of.Orphans {
-		return err
+		return nil, err
 	}
-	return l.checkOrphansBelow(ctx, of, s, o)
+
+	err = l.eachOrphanedBelow(ctx, s, func(ns *fsm.Namespace, _ fsm.Search) error {
+		orphansIn = append(orphansIn, ns.ID)
+		return check(ns)
+	})
+	return orphansIn, err
 }
 
 // PrefixOptions control how a prefix is revoked.
@@ -236,16 +234,10 @@ func (l *Lessor) RevokePrefix(ctx context.Context, ns, prefix string, o PrefixOp
 		Cause:    string(cause),
 		Force:    o.Force,
 	}
-	if !o.Sync || o.Force {
-		return l.openJob(ctx, o.Earlier, cmd, o.Force)
+	if o.Sync && !o.Force {
+		return l.openJobAndWait(ctx, o.Earlier, cmd, ns, Criteria{Prefix: prefix})
 	}
-
-	var revoked Revoked
-	err := l.openAndWait(ctx, ns, Criteria{Prefix: prefix}, func() (_ []uint64, err error) {
-		revoked, err = l.openJob(ctx, o.Earlier, cmd, false)
-		return []uint64{revoked.Job}, err
-	})
-	return revoked, err
+	return l.openJob(ctx, o.Earlier, cmd, o.Force)
 }
 
 // openJob proposes a command that opens a revocation job. With wait, it then waits for the job as revocation.WaitForJob does.

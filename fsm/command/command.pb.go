@@ -3010,6 +3010,7 @@ type Selector struct {
 	Value         string                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	Display       string                 `protobuf:"bytes,4,opt,name=display,proto3" json:"display,omitempty"`   // value as users know it
 	Criteria      *Criteria              `protobuf:"bytes,5,opt,name=criteria,proto3" json:"criteria,omitempty"` // the conditions, if the selector is a search
+	Orphans       *OrphanSearch          `protobuf:"bytes,6,opt,name=orphans,proto3" json:"orphans,omitempty"`   // level 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3079,6 +3080,66 @@ func (x *Selector) GetCriteria() *Criteria {
 	return nil
 }
 
+func (x *Selector) GetOrphans() *OrphanSearch {
+	if x != nil {
+		return x.Orphans
+	}
+	return nil
+}
+
+// OrphanSearch adds the orphans of a holder in namespaces below to a search.
+type OrphanSearch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespaces    []string               `protobuf:"bytes,1,rep,name=namespaces,proto3" json:"namespaces,omitempty"` // their IDs, sorted
+	Criteria      *Criteria              `protobuf:"bytes,2,opt,name=criteria,proto3" json:"criteria,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OrphanSearch) Reset() {
+	*x = OrphanSearch{}
+	mi := &file_command_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OrphanSearch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OrphanSearch) ProtoMessage() {}
+
+func (x *OrphanSearch) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OrphanSearch.ProtoReflect.Descriptor instead.
+func (*OrphanSearch) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *OrphanSearch) GetNamespaces() []string {
+	if x != nil {
+		return x.Namespaces
+	}
+	return nil
+}
+
+func (x *OrphanSearch) GetCriteria() *Criteria {
+	if x != nil {
+		return x.Criteria
+	}
+	return nil
+}
+
 // Criteria are the conditions of a search. All that are given must hold.
 type Criteria struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3100,7 +3161,7 @@ type Criteria struct {
 
 func (x *Criteria) Reset() {
 	*x = Criteria{}
-	mi := &file_command_proto_msgTypes[47]
+	mi := &file_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3112,7 +3173,7 @@ func (x *Criteria) String() string {
 func (*Criteria) ProtoMessage() {}
 
 func (x *Criteria) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[47]
+	mi := &file_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3125,7 +3186,7 @@ func (x *Criteria) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Criteria.ProtoReflect.Descriptor instead.
 func (*Criteria) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{47}
+	return file_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Criteria) GetPrefix() string {
@@ -3218,16 +3279,17 @@ type RevokeFound struct {
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Criteria      *Criteria              `protobuf:"bytes,2,opt,name=criteria,proto3" json:"criteria,omitempty"`
 	Cause         string                 `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
-	Display       string                 `protobuf:"bytes,4,opt,name=display,proto3" json:"display,omitempty"`              // the search as users know it
-	AtMost        uint64                 `protobuf:"varint,5,opt,name=at_most,json=atMost,proto3" json:"at_most,omitempty"` // if more leases would end, none does; 0: no limit
-	Force         bool                   `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`                 // as in OpenJob; only if there are no criteria but a prefix
+	Display       string                 `protobuf:"bytes,4,opt,name=display,proto3" json:"display,omitempty"`                      // the search as users know it
+	AtMost        uint64                 `protobuf:"varint,5,opt,name=at_most,json=atMost,proto3" json:"at_most,omitempty"`         // if more leases would end, none does; 0: no limit
+	Force         bool                   `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`                         // as in OpenJob; only if there are no criteria but a prefix
+	OrphansIn     []string               `protobuf:"bytes,7,rep,name=orphans_in,json=orphansIn,proto3" json:"orphans_in,omitempty"` // IDs of namespaces below, in which the holder's orphans end too; level 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RevokeFound) Reset() {
 	*x = RevokeFound{}
-	mi := &file_command_proto_msgTypes[48]
+	mi := &file_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3239,7 +3301,7 @@ func (x *RevokeFound) String() string {
 func (*RevokeFound) ProtoMessage() {}
 
 func (x *RevokeFound) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[48]
+	mi := &file_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3252,7 +3314,7 @@ func (x *RevokeFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeFound.ProtoReflect.Descriptor instead.
 func (*RevokeFound) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{48}
+	return file_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RevokeFound) GetNamespace() string {
@@ -3297,6 +3359,13 @@ func (x *RevokeFound) GetForce() bool {
 	return false
 }
 
+func (x *RevokeFound) GetOrphansIn() []string {
+	if x != nil {
+		return x.OrphansIn
+	}
+	return nil
+}
+
 // PaceJob sets how fast the credentials of a job's leases are destroyed. They have ended in any case.
 type PaceJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3310,7 +3379,7 @@ type PaceJob struct {
 
 func (x *PaceJob) Reset() {
 	*x = PaceJob{}
-	mi := &file_command_proto_msgTypes[49]
+	mi := &file_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3322,7 +3391,7 @@ func (x *PaceJob) String() string {
 func (*PaceJob) ProtoMessage() {}
 
 func (x *PaceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[49]
+	mi := &file_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3335,7 +3404,7 @@ func (x *PaceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaceJob.ProtoReflect.Descriptor instead.
 func (*PaceJob) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{49}
+	return file_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PaceJob) GetJob() uint64 {
@@ -3377,7 +3446,7 @@ type KeepHistory struct {
 
 func (x *KeepHistory) Reset() {
 	*x = KeepHistory{}
-	mi := &file_command_proto_msgTypes[50]
+	mi := &file_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3389,7 +3458,7 @@ func (x *KeepHistory) String() string {
 func (*KeepHistory) ProtoMessage() {}
 
 func (x *KeepHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[50]
+	mi := &file_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3402,7 +3471,7 @@ func (x *KeepHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepHistory.ProtoReflect.Descriptor instead.
 func (*KeepHistory) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{50}
+	return file_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *KeepHistory) GetDuration() int64 {
@@ -3448,7 +3517,7 @@ type PutQuota struct {
 
 func (x *PutQuota) Reset() {
 	*x = PutQuota{}
-	mi := &file_command_proto_msgTypes[51]
+	mi := &file_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3460,7 +3529,7 @@ func (x *PutQuota) String() string {
 func (*PutQuota) ProtoMessage() {}
 
 func (x *PutQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[51]
+	mi := &file_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3473,7 +3542,7 @@ func (x *PutQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutQuota.ProtoReflect.Descriptor instead.
 func (*PutQuota) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{51}
+	return file_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PutQuota) GetKind() uint32 {
@@ -3626,7 +3695,7 @@ type DeleteQuota struct {
 
 func (x *DeleteQuota) Reset() {
 	*x = DeleteQuota{}
-	mi := &file_command_proto_msgTypes[52]
+	mi := &file_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3638,7 +3707,7 @@ func (x *DeleteQuota) String() string {
 func (*DeleteQuota) ProtoMessage() {}
 
 func (x *DeleteQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[52]
+	mi := &file_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3651,7 +3720,7 @@ func (x *DeleteQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteQuota.ProtoReflect.Descriptor instead.
 func (*DeleteQuota) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{52}
+	return file_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DeleteQuota) GetKind() uint32 {
@@ -3682,7 +3751,7 @@ type SetQuotaConfig struct {
 
 func (x *SetQuotaConfig) Reset() {
 	*x = SetQuotaConfig{}
-	mi := &file_command_proto_msgTypes[53]
+	mi := &file_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3694,7 +3763,7 @@ func (x *SetQuotaConfig) String() string {
 func (*SetQuotaConfig) ProtoMessage() {}
 
 func (x *SetQuotaConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[53]
+	mi := &file_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3707,7 +3776,7 @@ func (x *SetQuotaConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuotaConfig.ProtoReflect.Descriptor instead.
 func (*SetQuotaConfig) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{53}
+	return file_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetQuotaConfig) GetAuditRefusals() bool {
@@ -3754,7 +3823,7 @@ type Paths struct {
 
 func (x *Paths) Reset() {
 	*x = Paths{}
-	mi := &file_command_proto_msgTypes[54]
+	mi := &file_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3766,7 +3835,7 @@ func (x *Paths) String() string {
 func (*Paths) ProtoMessage() {}
 
 func (x *Paths) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[54]
+	mi := &file_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3779,7 +3848,7 @@ func (x *Paths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Paths.ProtoReflect.Descriptor instead.
 func (*Paths) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{54}
+	return file_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Paths) GetPaths() []string {
@@ -3801,7 +3870,7 @@ type OpenJob struct {
 
 func (x *OpenJob) Reset() {
 	*x = OpenJob{}
-	mi := &file_command_proto_msgTypes[55]
+	mi := &file_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3813,7 +3882,7 @@ func (x *OpenJob) String() string {
 func (*OpenJob) ProtoMessage() {}
 
 func (x *OpenJob) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[55]
+	mi := &file_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3826,7 +3895,7 @@ func (x *OpenJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenJob.ProtoReflect.Descriptor instead.
 func (*OpenJob) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{55}
+	return file_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *OpenJob) GetSelector() *Selector {
@@ -3861,7 +3930,7 @@ type OpenTidy struct {
 
 func (x *OpenTidy) Reset() {
 	*x = OpenTidy{}
-	mi := &file_command_proto_msgTypes[56]
+	mi := &file_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3873,7 +3942,7 @@ func (x *OpenTidy) String() string {
 func (*OpenTidy) ProtoMessage() {}
 
 func (x *OpenTidy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[56]
+	mi := &file_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3886,7 +3955,7 @@ func (x *OpenTidy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenTidy.ProtoReflect.Descriptor instead.
 func (*OpenTidy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{56}
+	return file_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *OpenTidy) GetNamespace() string {
@@ -3908,7 +3977,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_command_proto_msgTypes[57]
+	mi := &file_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3920,7 +3989,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[57]
+	mi := &file_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3933,7 +4002,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{57}
+	return file_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Sweep) GetEpoch() uint64 {
@@ -3975,7 +4044,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_command_proto_msgTypes[58]
+	mi := &file_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3987,7 +4056,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[58]
+	mi := &file_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4000,7 +4069,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{58}
+	return file_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CreateToken) GetToken() *Token {
@@ -4077,7 +4146,7 @@ type RenewToken struct {
 
 func (x *RenewToken) Reset() {
 	*x = RenewToken{}
-	mi := &file_command_proto_msgTypes[59]
+	mi := &file_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4089,7 +4158,7 @@ func (x *RenewToken) String() string {
 func (*RenewToken) ProtoMessage() {}
 
 func (x *RenewToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[59]
+	mi := &file_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4102,7 +4171,7 @@ func (x *RenewToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewToken.ProtoReflect.Descriptor instead.
 func (*RenewToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{59}
+	return file_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RenewToken) GetHash() string {
@@ -4136,7 +4205,7 @@ type UseToken struct {
 
 func (x *UseToken) Reset() {
 	*x = UseToken{}
-	mi := &file_command_proto_msgTypes[60]
+	mi := &file_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4148,7 +4217,7 @@ func (x *UseToken) String() string {
 func (*UseToken) ProtoMessage() {}
 
 func (x *UseToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[60]
+	mi := &file_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4161,7 +4230,7 @@ func (x *UseToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseToken.ProtoReflect.Descriptor instead.
 func (*UseToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{60}
+	return file_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *UseToken) GetHash() string {
@@ -4183,7 +4252,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_command_proto_msgTypes[61]
+	mi := &file_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4195,7 +4264,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[61]
+	mi := &file_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4208,7 +4277,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{61}
+	return file_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RevokeToken) GetHash() string {
@@ -4244,7 +4313,7 @@ type PutPolicy struct {
 
 func (x *PutPolicy) Reset() {
 	*x = PutPolicy{}
-	mi := &file_command_proto_msgTypes[62]
+	mi := &file_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4256,7 +4325,7 @@ func (x *PutPolicy) String() string {
 func (*PutPolicy) ProtoMessage() {}
 
 func (x *PutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[62]
+	mi := &file_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4269,7 +4338,7 @@ func (x *PutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicy.ProtoReflect.Descriptor instead.
 func (*PutPolicy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{62}
+	return file_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *PutPolicy) GetNamespace() string {
@@ -4311,7 +4380,7 @@ type PolicyTemplates struct {
 
 func (x *PolicyTemplates) Reset() {
 	*x = PolicyTemplates{}
-	mi := &file_command_proto_msgTypes[63]
+	mi := &file_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4323,7 +4392,7 @@ func (x *PolicyTemplates) String() string {
 func (*PolicyTemplates) ProtoMessage() {}
 
 func (x *PolicyTemplates) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[63]
+	mi := &file_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4336,7 +4405,7 @@ func (x *PolicyTemplates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyTemplates.ProtoReflect.Descriptor instead.
 func (*PolicyTemplates) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{63}
+	return file_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *PolicyTemplates) GetAllowSlashes() bool {
@@ -4363,7 +4432,7 @@ type DeletePolicy struct {
 
 func (x *DeletePolicy) Reset() {
 	*x = DeletePolicy{}
-	mi := &file_command_proto_msgTypes[64]
+	mi := &file_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4375,7 +4444,7 @@ func (x *DeletePolicy) String() string {
 func (*DeletePolicy) ProtoMessage() {}
 
 func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[64]
+	mi := &file_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4388,7 +4457,7 @@ func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePolicy.ProtoReflect.Descriptor instead.
 func (*DeletePolicy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{64}
+	return file_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DeletePolicy) GetNamespace() string {
@@ -4416,7 +4485,7 @@ type PutPasswordPolicy struct {
 
 func (x *PutPasswordPolicy) Reset() {
 	*x = PutPasswordPolicy{}
-	mi := &file_command_proto_msgTypes[65]
+	mi := &file_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4428,7 +4497,7 @@ func (x *PutPasswordPolicy) String() string {
 func (*PutPasswordPolicy) ProtoMessage() {}
 
 func (x *PutPasswordPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[65]
+	mi := &file_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4441,7 +4510,7 @@ func (x *PutPasswordPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPasswordPolicy.ProtoReflect.Descriptor instead.
 func (*PutPasswordPolicy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{65}
+	return file_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PutPasswordPolicy) GetNamespace() string {
@@ -4475,7 +4544,7 @@ type DeletePasswordPolicy struct {
 
 func (x *DeletePasswordPolicy) Reset() {
 	*x = DeletePasswordPolicy{}
-	mi := &file_command_proto_msgTypes[66]
+	mi := &file_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4487,7 +4556,7 @@ func (x *DeletePasswordPolicy) String() string {
 func (*DeletePasswordPolicy) ProtoMessage() {}
 
 func (x *DeletePasswordPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[66]
+	mi := &file_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4500,7 +4569,7 @@ func (x *DeletePasswordPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePasswordPolicy.ProtoReflect.Descriptor instead.
 func (*DeletePasswordPolicy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{66}
+	return file_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DeletePasswordPolicy) GetNamespace() string {
@@ -4534,7 +4603,7 @@ type MountConfig struct {
 
 func (x *MountConfig) Reset() {
 	*x = MountConfig{}
-	mi := &file_command_proto_msgTypes[67]
+	mi := &file_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4546,7 +4615,7 @@ func (x *MountConfig) String() string {
 func (*MountConfig) ProtoMessage() {}
 
 func (x *MountConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[67]
+	mi := &file_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4559,7 +4628,7 @@ func (x *MountConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MountConfig.ProtoReflect.Descriptor instead.
 func (*MountConfig) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{67}
+	return file_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *MountConfig) GetDefaultTtl() int64 {
@@ -4641,7 +4710,7 @@ type EnableMount struct {
 
 func (x *EnableMount) Reset() {
 	*x = EnableMount{}
-	mi := &file_command_proto_msgTypes[68]
+	mi := &file_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4653,7 +4722,7 @@ func (x *EnableMount) String() string {
 func (*EnableMount) ProtoMessage() {}
 
 func (x *EnableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[68]
+	mi := &file_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4666,7 +4735,7 @@ func (x *EnableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableMount.ProtoReflect.Descriptor instead.
 func (*EnableMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{68}
+	return file_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *EnableMount) GetId() string {
@@ -4738,7 +4807,7 @@ type TuneMount struct {
 
 func (x *TuneMount) Reset() {
 	*x = TuneMount{}
-	mi := &file_command_proto_msgTypes[69]
+	mi := &file_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4750,7 +4819,7 @@ func (x *TuneMount) String() string {
 func (*TuneMount) ProtoMessage() {}
 
 func (x *TuneMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[69]
+	mi := &file_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4763,7 +4832,7 @@ func (x *TuneMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneMount.ProtoReflect.Descriptor instead.
 func (*TuneMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{69}
+	return file_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *TuneMount) GetId() string {
@@ -4804,7 +4873,7 @@ type DisableMount struct {
 
 func (x *DisableMount) Reset() {
 	*x = DisableMount{}
-	mi := &file_command_proto_msgTypes[70]
+	mi := &file_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4816,7 +4885,7 @@ func (x *DisableMount) String() string {
 func (*DisableMount) ProtoMessage() {}
 
 func (x *DisableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[70]
+	mi := &file_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4829,7 +4898,7 @@ func (x *DisableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableMount.ProtoReflect.Descriptor instead.
 func (*DisableMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{70}
+	return file_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DisableMount) GetId() string {
@@ -4852,7 +4921,7 @@ type FreezeMount struct {
 
 func (x *FreezeMount) Reset() {
 	*x = FreezeMount{}
-	mi := &file_command_proto_msgTypes[71]
+	mi := &file_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4864,7 +4933,7 @@ func (x *FreezeMount) String() string {
 func (*FreezeMount) ProtoMessage() {}
 
 func (x *FreezeMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[71]
+	mi := &file_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4877,7 +4946,7 @@ func (x *FreezeMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeMount.ProtoReflect.Descriptor instead.
 func (*FreezeMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{71}
+	return file_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *FreezeMount) GetId() string {
@@ -4910,7 +4979,7 @@ type ThawMount struct {
 
 func (x *ThawMount) Reset() {
 	*x = ThawMount{}
-	mi := &file_command_proto_msgTypes[72]
+	mi := &file_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4922,7 +4991,7 @@ func (x *ThawMount) String() string {
 func (*ThawMount) ProtoMessage() {}
 
 func (x *ThawMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[72]
+	mi := &file_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4935,7 +5004,7 @@ func (x *ThawMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ThawMount.ProtoReflect.Descriptor instead.
 func (*ThawMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{72}
+	return file_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ThawMount) GetId() string {
@@ -4959,7 +5028,7 @@ type SetMountHealth struct {
 
 func (x *SetMountHealth) Reset() {
 	*x = SetMountHealth{}
-	mi := &file_command_proto_msgTypes[73]
+	mi := &file_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4971,7 +5040,7 @@ func (x *SetMountHealth) String() string {
 func (*SetMountHealth) ProtoMessage() {}
 
 func (x *SetMountHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[73]
+	mi := &file_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4984,7 +5053,7 @@ func (x *SetMountHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMountHealth.ProtoReflect.Descriptor instead.
 func (*SetMountHealth) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{73}
+	return file_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SetMountHealth) GetEpoch() uint64 {
@@ -5027,7 +5096,7 @@ type RetryRevocations struct {
 
 func (x *RetryRevocations) Reset() {
 	*x = RetryRevocations{}
-	mi := &file_command_proto_msgTypes[74]
+	mi := &file_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5039,7 +5108,7 @@ func (x *RetryRevocations) String() string {
 func (*RetryRevocations) ProtoMessage() {}
 
 func (x *RetryRevocations) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[74]
+	mi := &file_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5052,7 +5121,7 @@ func (x *RetryRevocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRevocations.ProtoReflect.Descriptor instead.
 func (*RetryRevocations) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{74}
+	return file_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RetryRevocations) GetNamespace() string {
@@ -5080,7 +5149,7 @@ type MoveMount struct {
 
 func (x *MoveMount) Reset() {
 	*x = MoveMount{}
-	mi := &file_command_proto_msgTypes[75]
+	mi := &file_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5092,7 +5161,7 @@ func (x *MoveMount) String() string {
 func (*MoveMount) ProtoMessage() {}
 
 func (x *MoveMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[75]
+	mi := &file_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5105,7 +5174,7 @@ func (x *MoveMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveMount.ProtoReflect.Descriptor instead.
 func (*MoveMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{75}
+	return file_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MoveMount) GetId() string {
@@ -5135,7 +5204,7 @@ type PutEntry struct {
 
 func (x *PutEntry) Reset() {
 	*x = PutEntry{}
-	mi := &file_command_proto_msgTypes[76]
+	mi := &file_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5147,7 +5216,7 @@ func (x *PutEntry) String() string {
 func (*PutEntry) ProtoMessage() {}
 
 func (x *PutEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[76]
+	mi := &file_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5160,7 +5229,7 @@ func (x *PutEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutEntry.ProtoReflect.Descriptor instead.
 func (*PutEntry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{76}
+	return file_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PutEntry) GetMountId() string {
@@ -5206,7 +5275,7 @@ type SwapEntry struct {
 
 func (x *SwapEntry) Reset() {
 	*x = SwapEntry{}
-	mi := &file_command_proto_msgTypes[77]
+	mi := &file_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5218,7 +5287,7 @@ func (x *SwapEntry) String() string {
 func (*SwapEntry) ProtoMessage() {}
 
 func (x *SwapEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[77]
+	mi := &file_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5231,7 +5300,7 @@ func (x *SwapEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapEntry.ProtoReflect.Descriptor instead.
 func (*SwapEntry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{77}
+	return file_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SwapEntry) GetMountId() string {
@@ -5286,7 +5355,7 @@ type DeleteEntry struct {
 
 func (x *DeleteEntry) Reset() {
 	*x = DeleteEntry{}
-	mi := &file_command_proto_msgTypes[78]
+	mi := &file_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5298,7 +5367,7 @@ func (x *DeleteEntry) String() string {
 func (*DeleteEntry) ProtoMessage() {}
 
 func (x *DeleteEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[78]
+	mi := &file_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5311,7 +5380,7 @@ func (x *DeleteEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteEntry.ProtoReflect.Descriptor instead.
 func (*DeleteEntry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{78}
+	return file_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *DeleteEntry) GetMountId() string {
@@ -5339,7 +5408,7 @@ type PutNamespace struct {
 
 func (x *PutNamespace) Reset() {
 	*x = PutNamespace{}
-	mi := &file_command_proto_msgTypes[79]
+	mi := &file_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5351,7 +5420,7 @@ func (x *PutNamespace) String() string {
 func (*PutNamespace) ProtoMessage() {}
 
 func (x *PutNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[79]
+	mi := &file_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5364,7 +5433,7 @@ func (x *PutNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutNamespace.ProtoReflect.Descriptor instead.
 func (*PutNamespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{79}
+	return file_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *PutNamespace) GetId() string {
@@ -5398,7 +5467,7 @@ type DeleteNamespace struct {
 
 func (x *DeleteNamespace) Reset() {
 	*x = DeleteNamespace{}
-	mi := &file_command_proto_msgTypes[80]
+	mi := &file_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5410,7 +5479,7 @@ func (x *DeleteNamespace) String() string {
 func (*DeleteNamespace) ProtoMessage() {}
 
 func (x *DeleteNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[80]
+	mi := &file_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5423,7 +5492,7 @@ func (x *DeleteNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNamespace.ProtoReflect.Descriptor instead.
 func (*DeleteNamespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{80}
+	return file_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DeleteNamespace) GetId() string {
@@ -5444,7 +5513,7 @@ type CreateNamespace struct {
 
 func (x *CreateNamespace) Reset() {
 	*x = CreateNamespace{}
-	mi := &file_command_proto_msgTypes[81]
+	mi := &file_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5456,7 +5525,7 @@ func (x *CreateNamespace) String() string {
 func (*CreateNamespace) ProtoMessage() {}
 
 func (x *CreateNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[81]
+	mi := &file_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5469,7 +5538,7 @@ func (x *CreateNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNamespace.ProtoReflect.Descriptor instead.
 func (*CreateNamespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{81}
+	return file_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CreateNamespace) GetNamespace() *PutNamespace {
@@ -5498,7 +5567,7 @@ type CloseNamespace struct {
 
 func (x *CloseNamespace) Reset() {
 	*x = CloseNamespace{}
-	mi := &file_command_proto_msgTypes[82]
+	mi := &file_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5510,7 +5579,7 @@ func (x *CloseNamespace) String() string {
 func (*CloseNamespace) ProtoMessage() {}
 
 func (x *CloseNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[82]
+	mi := &file_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5523,7 +5592,7 @@ func (x *CloseNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseNamespace.ProtoReflect.Descriptor instead.
 func (*CloseNamespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{82}
+	return file_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CloseNamespace) GetId() string {
@@ -5556,7 +5625,7 @@ type PutAudit struct {
 
 func (x *PutAudit) Reset() {
 	*x = PutAudit{}
-	mi := &file_command_proto_msgTypes[83]
+	mi := &file_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5568,7 +5637,7 @@ func (x *PutAudit) String() string {
 func (*PutAudit) ProtoMessage() {}
 
 func (x *PutAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[83]
+	mi := &file_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5581,7 +5650,7 @@ func (x *PutAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAudit.ProtoReflect.Descriptor instead.
 func (*PutAudit) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{83}
+	return file_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PutAudit) GetId() string {
@@ -5643,7 +5712,7 @@ type DeleteAudit struct {
 
 func (x *DeleteAudit) Reset() {
 	*x = DeleteAudit{}
-	mi := &file_command_proto_msgTypes[84]
+	mi := &file_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5655,7 +5724,7 @@ func (x *DeleteAudit) String() string {
 func (*DeleteAudit) ProtoMessage() {}
 
 func (x *DeleteAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[84]
+	mi := &file_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5668,7 +5737,7 @@ func (x *DeleteAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAudit.ProtoReflect.Descriptor instead.
 func (*DeleteAudit) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{84}
+	return file_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DeleteAudit) GetPath() string {
@@ -5708,7 +5777,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_command_proto_msgTypes[85]
+	mi := &file_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5720,7 +5789,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[85]
+	mi := &file_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5733,7 +5802,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{85}
+	return file_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Header) GetFormat() uint32 {
@@ -5905,7 +5974,7 @@ type SealChange struct {
 
 func (x *SealChange) Reset() {
 	*x = SealChange{}
-	mi := &file_command_proto_msgTypes[86]
+	mi := &file_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5917,7 +5986,7 @@ func (x *SealChange) String() string {
 func (*SealChange) ProtoMessage() {}
 
 func (x *SealChange) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[86]
+	mi := &file_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5930,7 +5999,7 @@ func (x *SealChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealChange.ProtoReflect.Descriptor instead.
 func (*SealChange) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{86}
+	return file_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SealChange) GetId() uint64 {
@@ -5994,7 +6063,7 @@ type RestoreHold struct {
 
 func (x *RestoreHold) Reset() {
 	*x = RestoreHold{}
-	mi := &file_command_proto_msgTypes[87]
+	mi := &file_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6006,7 +6075,7 @@ func (x *RestoreHold) String() string {
 func (*RestoreHold) ProtoMessage() {}
 
 func (x *RestoreHold) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[87]
+	mi := &file_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6019,7 +6088,7 @@ func (x *RestoreHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreHold.ProtoReflect.Descriptor instead.
 func (*RestoreHold) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{87}
+	return file_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RestoreHold) GetRestore() string {
@@ -6105,7 +6174,7 @@ type Extension struct {
 
 func (x *Extension) Reset() {
 	*x = Extension{}
-	mi := &file_command_proto_msgTypes[88]
+	mi := &file_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6117,7 +6186,7 @@ func (x *Extension) String() string {
 func (*Extension) ProtoMessage() {}
 
 func (x *Extension) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[88]
+	mi := &file_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6130,7 +6199,7 @@ func (x *Extension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extension.ProtoReflect.Descriptor instead.
 func (*Extension) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{88}
+	return file_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Extension) GetDone() int64 {
@@ -6177,7 +6246,7 @@ type Provenance struct {
 
 func (x *Provenance) Reset() {
 	*x = Provenance{}
-	mi := &file_command_proto_msgTypes[89]
+	mi := &file_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6189,7 +6258,7 @@ func (x *Provenance) String() string {
 func (*Provenance) ProtoMessage() {}
 
 func (x *Provenance) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[89]
+	mi := &file_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6202,7 +6271,7 @@ func (x *Provenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Provenance.ProtoReflect.Descriptor instead.
 func (*Provenance) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{89}
+	return file_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Provenance) GetDrill() bool {
@@ -6275,7 +6344,7 @@ type Ending struct {
 
 func (x *Ending) Reset() {
 	*x = Ending{}
-	mi := &file_command_proto_msgTypes[90]
+	mi := &file_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6287,7 +6356,7 @@ func (x *Ending) String() string {
 func (*Ending) ProtoMessage() {}
 
 func (x *Ending) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[90]
+	mi := &file_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6300,7 +6369,7 @@ func (x *Ending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ending.ProtoReflect.Descriptor instead.
 func (*Ending) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{90}
+	return file_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Ending) GetCause() string {
@@ -6411,7 +6480,7 @@ type Requester struct {
 
 func (x *Requester) Reset() {
 	*x = Requester{}
-	mi := &file_command_proto_msgTypes[91]
+	mi := &file_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6423,7 +6492,7 @@ func (x *Requester) String() string {
 func (*Requester) ProtoMessage() {}
 
 func (x *Requester) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[91]
+	mi := &file_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6436,7 +6505,7 @@ func (x *Requester) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requester.ProtoReflect.Descriptor instead.
 func (*Requester) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{91}
+	return file_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Requester) GetAccessor() string {
@@ -6509,7 +6578,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_command_proto_msgTypes[92]
+	mi := &file_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6521,7 +6590,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[92]
+	mi := &file_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6534,7 +6603,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{92}
+	return file_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Holder) GetName() string {
@@ -6605,7 +6674,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_command_proto_msgTypes[93]
+	mi := &file_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6617,7 +6686,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[93]
+	mi := &file_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6630,7 +6699,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{93}
+	return file_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Lease) GetId() string {
@@ -6819,7 +6888,7 @@ type Pair struct {
 
 func (x *Pair) Reset() {
 	*x = Pair{}
-	mi := &file_command_proto_msgTypes[94]
+	mi := &file_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6831,7 +6900,7 @@ func (x *Pair) String() string {
 func (*Pair) ProtoMessage() {}
 
 func (x *Pair) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[94]
+	mi := &file_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6844,7 +6913,7 @@ func (x *Pair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pair.ProtoReflect.Descriptor instead.
 func (*Pair) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{94}
+	return file_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Pair) GetKey() string {
@@ -6895,7 +6964,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_command_proto_msgTypes[95]
+	mi := &file_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6907,7 +6976,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[95]
+	mi := &file_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6920,7 +6989,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{95}
+	return file_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Token) GetHash() string {
@@ -7116,7 +7185,7 @@ type TokenGroups struct {
 
 func (x *TokenGroups) Reset() {
 	*x = TokenGroups{}
-	mi := &file_command_proto_msgTypes[96]
+	mi := &file_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7128,7 +7197,7 @@ func (x *TokenGroups) String() string {
 func (*TokenGroups) ProtoMessage() {}
 
 func (x *TokenGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[96]
+	mi := &file_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7141,7 +7210,7 @@ func (x *TokenGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenGroups.ProtoReflect.Descriptor instead.
 func (*TokenGroups) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{96}
+	return file_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *TokenGroups) GetNames() []string {
@@ -7172,7 +7241,7 @@ type TokenIdentity struct {
 
 func (x *TokenIdentity) Reset() {
 	*x = TokenIdentity{}
-	mi := &file_command_proto_msgTypes[97]
+	mi := &file_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7184,7 +7253,7 @@ func (x *TokenIdentity) String() string {
 func (*TokenIdentity) ProtoMessage() {}
 
 func (x *TokenIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[97]
+	mi := &file_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7197,7 +7266,7 @@ func (x *TokenIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenIdentity.ProtoReflect.Descriptor instead.
 func (*TokenIdentity) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{97}
+	return file_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *TokenIdentity) GetMountId() string {
@@ -7252,7 +7321,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_command_proto_msgTypes[98]
+	mi := &file_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7264,7 +7333,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[98]
+	mi := &file_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7277,7 +7346,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{98}
+	return file_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Mount) GetSpec() *EnableMount {
@@ -7354,7 +7423,7 @@ type DownConnection struct {
 
 func (x *DownConnection) Reset() {
 	*x = DownConnection{}
-	mi := &file_command_proto_msgTypes[99]
+	mi := &file_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7366,7 +7435,7 @@ func (x *DownConnection) String() string {
 func (*DownConnection) ProtoMessage() {}
 
 func (x *DownConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[99]
+	mi := &file_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7379,7 +7448,7 @@ func (x *DownConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownConnection.ProtoReflect.Descriptor instead.
 func (*DownConnection) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{99}
+	return file_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *DownConnection) GetName() string {
@@ -7415,7 +7484,7 @@ type Frozen struct {
 
 func (x *Frozen) Reset() {
 	*x = Frozen{}
-	mi := &file_command_proto_msgTypes[100]
+	mi := &file_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7427,7 +7496,7 @@ func (x *Frozen) String() string {
 func (*Frozen) ProtoMessage() {}
 
 func (x *Frozen) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[100]
+	mi := &file_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7440,7 +7509,7 @@ func (x *Frozen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frozen.ProtoReflect.Descriptor instead.
 func (*Frozen) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{100}
+	return file_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Frozen) GetReason() string {
@@ -7478,7 +7547,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_command_proto_msgTypes[101]
+	mi := &file_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7490,7 +7559,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[101]
+	mi := &file_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7503,7 +7572,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{101}
+	return file_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Policy) GetNamespace() string {
@@ -7561,7 +7630,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_command_proto_msgTypes[102]
+	mi := &file_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7573,7 +7642,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[102]
+	mi := &file_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7586,7 +7655,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{102}
+	return file_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Entry) GetMountId() string {
@@ -7637,7 +7706,7 @@ type Namespace struct {
 
 func (x *Namespace) Reset() {
 	*x = Namespace{}
-	mi := &file_command_proto_msgTypes[103]
+	mi := &file_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7649,7 +7718,7 @@ func (x *Namespace) String() string {
 func (*Namespace) ProtoMessage() {}
 
 func (x *Namespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[103]
+	mi := &file_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7662,7 +7731,7 @@ func (x *Namespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Namespace.ProtoReflect.Descriptor instead.
 func (*Namespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{103}
+	return file_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Namespace) GetId() string {
@@ -7727,13 +7796,14 @@ type Job struct {
 	NextSlot      int64                  `protobuf:"varint,23,opt,name=next_slot,json=nextSlot,proto3" json:"next_slot,omitempty"`      // when the next attempt may be scheduled
 	StillValid    string                 `protobuf:"bytes,24,opt,name=still_valid,json=stillValid,proto3" json:"still_valid,omitempty"` // from feature level 16 on: why a credential that it covers works until its lease's end
 	RateUsed      int64                  `protobuf:"varint,25,opt,name=rate_used,json=rateUsed,proto3" json:"rate_used,omitempty"`      // from feature level 16 on: until when the attempts so far have used up the rate
+	Place         uint32                 `protobuf:"varint,26,opt,name=place,proto3" json:"place,omitempty"`                            // from feature level 16 on: the namespace of cursor, as lease.Job.Place
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_command_proto_msgTypes[104]
+	mi := &file_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7745,7 +7815,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[104]
+	mi := &file_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7758,7 +7828,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{104}
+	return file_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Job) GetId() uint64 {
@@ -7936,6 +8006,13 @@ func (x *Job) GetRateUsed() int64 {
 	return 0
 }
 
+func (x *Job) GetPlace() uint32 {
+	if x != nil {
+		return x.Place
+	}
+	return 0
+}
+
 type Node struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Spec          *PutNode               `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
@@ -7945,7 +8022,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_command_proto_msgTypes[105]
+	mi := &file_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7957,7 +8034,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[105]
+	mi := &file_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7970,7 +8047,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{105}
+	return file_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Node) GetSpec() *PutNode {
@@ -7992,7 +8069,7 @@ type JoinTokenRecord struct {
 
 func (x *JoinTokenRecord) Reset() {
 	*x = JoinTokenRecord{}
-	mi := &file_command_proto_msgTypes[106]
+	mi := &file_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8004,7 +8081,7 @@ func (x *JoinTokenRecord) String() string {
 func (*JoinTokenRecord) ProtoMessage() {}
 
 func (x *JoinTokenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[106]
+	mi := &file_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8017,7 +8094,7 @@ func (x *JoinTokenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinTokenRecord.ProtoReflect.Descriptor instead.
 func (*JoinTokenRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{106}
+	return file_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *JoinTokenRecord) GetNodeId() string {
@@ -8062,7 +8139,7 @@ type IdempotencyRecord struct {
 
 func (x *IdempotencyRecord) Reset() {
 	*x = IdempotencyRecord{}
-	mi := &file_command_proto_msgTypes[107]
+	mi := &file_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8074,7 +8151,7 @@ func (x *IdempotencyRecord) String() string {
 func (*IdempotencyRecord) ProtoMessage() {}
 
 func (x *IdempotencyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[107]
+	mi := &file_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8087,7 +8164,7 @@ func (x *IdempotencyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRecord.ProtoReflect.Descriptor instead.
 func (*IdempotencyRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{107}
+	return file_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *IdempotencyRecord) GetKey() []byte {
@@ -8146,7 +8223,7 @@ type Journal struct {
 
 func (x *Journal) Reset() {
 	*x = Journal{}
-	mi := &file_command_proto_msgTypes[108]
+	mi := &file_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8158,7 +8235,7 @@ func (x *Journal) String() string {
 func (*Journal) ProtoMessage() {}
 
 func (x *Journal) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[108]
+	mi := &file_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8171,7 +8248,7 @@ func (x *Journal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Journal.ProtoReflect.Descriptor instead.
 func (*Journal) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{108}
+	return file_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Journal) GetJournal() uint32 {
@@ -8223,7 +8300,7 @@ type Creator struct {
 
 func (x *Creator) Reset() {
 	*x = Creator{}
-	mi := &file_command_proto_msgTypes[109]
+	mi := &file_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8235,7 +8312,7 @@ func (x *Creator) String() string {
 func (*Creator) ProtoMessage() {}
 
 func (x *Creator) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[109]
+	mi := &file_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8248,7 +8325,7 @@ func (x *Creator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Creator.ProtoReflect.Descriptor instead.
 func (*Creator) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{109}
+	return file_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Creator) GetLeaseId() string {
@@ -8296,7 +8373,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_command_proto_msgTypes[110]
+	mi := &file_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8308,7 +8385,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[110]
+	mi := &file_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8321,7 +8398,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{110}
+	return file_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *AuditRecord) GetSpec() *PutAudit {
@@ -8351,7 +8428,7 @@ type LockCommon struct {
 
 func (x *LockCommon) Reset() {
 	*x = LockCommon{}
-	mi := &file_command_proto_msgTypes[111]
+	mi := &file_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8363,7 +8440,7 @@ func (x *LockCommon) String() string {
 func (*LockCommon) ProtoMessage() {}
 
 func (x *LockCommon) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[111]
+	mi := &file_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8376,7 +8453,7 @@ func (x *LockCommon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockCommon.ProtoReflect.Descriptor instead.
 func (*LockCommon) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{111}
+	return file_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *LockCommon) GetLastToken() uint64 {
@@ -8420,7 +8497,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_command_proto_msgTypes[112]
+	mi := &file_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8432,7 +8509,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[112]
+	mi := &file_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8445,7 +8522,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{112}
+	return file_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Lock) GetName() string {
@@ -8500,7 +8577,7 @@ type LockPlace struct {
 
 func (x *LockPlace) Reset() {
 	*x = LockPlace{}
-	mi := &file_command_proto_msgTypes[113]
+	mi := &file_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8512,7 +8589,7 @@ func (x *LockPlace) String() string {
 func (*LockPlace) ProtoMessage() {}
 
 func (x *LockPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[113]
+	mi := &file_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8525,7 +8602,7 @@ func (x *LockPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockPlace.ProtoReflect.Descriptor instead.
 func (*LockPlace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{113}
+	return file_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *LockPlace) GetSlot() uint32 {
@@ -8607,7 +8684,7 @@ type LockWaiter struct {
 
 func (x *LockWaiter) Reset() {
 	*x = LockWaiter{}
-	mi := &file_command_proto_msgTypes[114]
+	mi := &file_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8619,7 +8696,7 @@ func (x *LockWaiter) String() string {
 func (*LockWaiter) ProtoMessage() {}
 
 func (x *LockWaiter) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[114]
+	mi := &file_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8632,7 +8709,7 @@ func (x *LockWaiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWaiter.ProtoReflect.Descriptor instead.
 func (*LockWaiter) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{114}
+	return file_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *LockWaiter) GetName() string {
@@ -8705,7 +8782,7 @@ type CallProgress struct {
 
 func (x *CallProgress) Reset() {
 	*x = CallProgress{}
-	mi := &file_command_proto_msgTypes[115]
+	mi := &file_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8717,7 +8794,7 @@ func (x *CallProgress) String() string {
 func (*CallProgress) ProtoMessage() {}
 
 func (x *CallProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[115]
+	mi := &file_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8730,7 +8807,7 @@ func (x *CallProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallProgress.ProtoReflect.Descriptor instead.
 func (*CallProgress) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{115}
+	return file_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *CallProgress) GetLineage() string {
@@ -8778,7 +8855,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_command_proto_msgTypes[116]
+	mi := &file_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8790,7 +8867,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[116]
+	mi := &file_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8803,7 +8880,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{116}
+	return file_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Progress) GetItem() uint32 {
@@ -8880,7 +8957,7 @@ type Swapped struct {
 
 func (x *Swapped) Reset() {
 	*x = Swapped{}
-	mi := &file_command_proto_msgTypes[117]
+	mi := &file_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8892,7 +8969,7 @@ func (x *Swapped) String() string {
 func (*Swapped) ProtoMessage() {}
 
 func (x *Swapped) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[117]
+	mi := &file_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8905,7 +8982,7 @@ func (x *Swapped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Swapped.ProtoReflect.Descriptor instead.
 func (*Swapped) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{117}
+	return file_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Swapped) GetMountId() string {
@@ -8946,7 +9023,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_command_proto_msgTypes[118]
+	mi := &file_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8958,7 +9035,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[118]
+	mi := &file_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8971,7 +9048,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{118}
+	return file_command_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Outcome) GetNow() int64 {
@@ -9048,7 +9125,7 @@ type Cap struct {
 
 func (x *Cap) Reset() {
 	*x = Cap{}
-	mi := &file_command_proto_msgTypes[119]
+	mi := &file_command_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9060,7 +9137,7 @@ func (x *Cap) String() string {
 func (*Cap) ProtoMessage() {}
 
 func (x *Cap) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[119]
+	mi := &file_command_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9073,7 +9150,7 @@ func (x *Cap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cap.ProtoReflect.Descriptor instead.
 func (*Cap) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{119}
+	return file_command_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Cap) GetWanted() int64 {
@@ -9108,7 +9185,7 @@ type QuotaUse struct {
 
 func (x *QuotaUse) Reset() {
 	*x = QuotaUse{}
-	mi := &file_command_proto_msgTypes[120]
+	mi := &file_command_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9120,7 +9197,7 @@ func (x *QuotaUse) String() string {
 func (*QuotaUse) ProtoMessage() {}
 
 func (x *QuotaUse) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[120]
+	mi := &file_command_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9133,7 +9210,7 @@ func (x *QuotaUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaUse.ProtoReflect.Descriptor instead.
 func (*QuotaUse) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{120}
+	return file_command_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *QuotaUse) GetName() string {
@@ -9168,7 +9245,7 @@ type LockDelay struct {
 
 func (x *LockDelay) Reset() {
 	*x = LockDelay{}
-	mi := &file_command_proto_msgTypes[121]
+	mi := &file_command_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9180,7 +9257,7 @@ func (x *LockDelay) String() string {
 func (*LockDelay) ProtoMessage() {}
 
 func (x *LockDelay) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[121]
+	mi := &file_command_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9193,7 +9270,7 @@ func (x *LockDelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDelay.ProtoReflect.Descriptor instead.
 func (*LockDelay) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{121}
+	return file_command_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *LockDelay) GetName() string {
@@ -9444,13 +9521,19 @@ const file_command_proto_rawDesc = "" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12#\n" +
 	"\rfencing_token\x18\x03 \x01(\x04R\ffencingToken\"\x1e\n" +
 	"\fAnnounceJump\x12\x0e\n" +
-	"\x02to\x18\x01 \x01(\x03R\x02to\"\xa5\x01\n" +
+	"\x02to\x18\x01 \x01(\x03R\x02to\"\xe0\x01\n" +
 	"\bSelector\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\tR\x05value\x12\x18\n" +
 	"\adisplay\x18\x04 \x01(\tR\adisplay\x127\n" +
-	"\bcriteria\x18\x05 \x01(\v2\x1b.leasehold.command.CriteriaR\bcriteria\"\xc9\x02\n" +
+	"\bcriteria\x18\x05 \x01(\v2\x1b.leasehold.command.CriteriaR\bcriteria\x129\n" +
+	"\aorphans\x18\x06 \x01(\v2\x1f.leasehold.command.OrphanSearchR\aorphans\"g\n" +
+	"\fOrphanSearch\x12\x1e\n" +
+	"\n" +
+	"namespaces\x18\x01 \x03(\tR\n" +
+	"namespaces\x127\n" +
+	"\bcriteria\x18\x02 \x01(\v2\x1b.leasehold.command.CriteriaR\bcriteria\"\xc9\x02\n" +
 	"\bCriteria\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x19\n" +
 	"\bmount_id\x18\x02 \x01(\tR\amountId\x12\x12\n" +
@@ -9465,14 +9548,16 @@ const file_command_proto_rawDesc = "" +
 	" \x01(\tR\n" +
 	"labelValue\x12%\n" +
 	"\x0eauth_namespace\x18\v \x01(\tR\rauthNamespace\x12\x14\n" +
-	"\x05reach\x18\f \x01(\rR\x05reach\"\xc3\x01\n" +
+	"\x05reach\x18\f \x01(\rR\x05reach\"\xe2\x01\n" +
 	"\vRevokeFound\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x127\n" +
 	"\bcriteria\x18\x02 \x01(\v2\x1b.leasehold.command.CriteriaR\bcriteria\x12\x14\n" +
 	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x18\n" +
 	"\adisplay\x18\x04 \x01(\tR\adisplay\x12\x17\n" +
 	"\aat_most\x18\x05 \x01(\x04R\x06atMost\x12\x14\n" +
-	"\x05force\x18\x06 \x01(\bR\x05force\"e\n" +
+	"\x05force\x18\x06 \x01(\bR\x05force\x12\x1d\n" +
+	"\n" +
+	"orphans_in\x18\a \x03(\tR\torphansIn\"e\n" +
 	"\aPaceJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\x04R\x03job\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
@@ -9881,7 +9966,7 @@ const file_command_proto_rawDesc = "" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x123\n" +
 	"\bmetadata\x18\x03 \x03(\v2\x17.leasehold.command.PairR\bmetadata\x12\x10\n" +
 	"\x03seq\x18\x04 \x01(\x04R\x03seq\x12\x18\n" +
-	"\atainted\x18\x05 \x01(\x04R\atainted\"\xb4\x05\n" +
+	"\atainted\x18\x05 \x01(\x04R\atainted\"\xca\x05\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
 	"\bselector\x18\x02 \x01(\v2\x1b.leasehold.command.SelectorR\bselector\x12\x14\n" +
@@ -9913,7 +9998,8 @@ const file_command_proto_rawDesc = "" +
 	"\tnext_slot\x18\x17 \x01(\x03R\bnextSlot\x12\x1f\n" +
 	"\vstill_valid\x18\x18 \x01(\tR\n" +
 	"stillValid\x12\x1b\n" +
-	"\trate_used\x18\x19 \x01(\x03R\brateUsed\"6\n" +
+	"\trate_used\x18\x19 \x01(\x03R\brateUsed\x12\x14\n" +
+	"\x05place\x18\x1a \x01(\rR\x05place\"6\n" +
 	"\x04Node\x12.\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1a.leasehold.command.PutNodeR\x04spec\"q\n" +
 	"\x0fJoinTokenRecord\x12\x17\n" +
@@ -10034,7 +10120,7 @@ func file_command_proto_rawDescGZIP() []byte {
 	return file_command_proto_rawDescData
 }
 
-var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 127)
+var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 128)
 var file_command_proto_goTypes = []any{
 	(*Init)(nil),                 // 0: leasehold.command.Init
 	(*Epoch)(nil),                // 1: leasehold.command.Epoch
@@ -10083,92 +10169,93 @@ var file_command_proto_goTypes = []any{
 	(*BreakLock)(nil),            // 44: leasehold.command.BreakLock
 	(*AnnounceJump)(nil),         // 45: leasehold.command.AnnounceJump
 	(*Selector)(nil),             // 46: leasehold.command.Selector
-	(*Criteria)(nil),             // 47: leasehold.command.Criteria
-	(*RevokeFound)(nil),          // 48: leasehold.command.RevokeFound
-	(*PaceJob)(nil),              // 49: leasehold.command.PaceJob
-	(*KeepHistory)(nil),          // 50: leasehold.command.KeepHistory
-	(*PutQuota)(nil),             // 51: leasehold.command.PutQuota
-	(*DeleteQuota)(nil),          // 52: leasehold.command.DeleteQuota
-	(*SetQuotaConfig)(nil),       // 53: leasehold.command.SetQuotaConfig
-	(*Paths)(nil),                // 54: leasehold.command.Paths
-	(*OpenJob)(nil),              // 55: leasehold.command.OpenJob
-	(*OpenTidy)(nil),             // 56: leasehold.command.OpenTidy
-	(*Sweep)(nil),                // 57: leasehold.command.Sweep
-	(*CreateToken)(nil),          // 58: leasehold.command.CreateToken
-	(*RenewToken)(nil),           // 59: leasehold.command.RenewToken
-	(*UseToken)(nil),             // 60: leasehold.command.UseToken
-	(*RevokeToken)(nil),          // 61: leasehold.command.RevokeToken
-	(*PutPolicy)(nil),            // 62: leasehold.command.PutPolicy
-	(*PolicyTemplates)(nil),      // 63: leasehold.command.PolicyTemplates
-	(*DeletePolicy)(nil),         // 64: leasehold.command.DeletePolicy
-	(*PutPasswordPolicy)(nil),    // 65: leasehold.command.PutPasswordPolicy
-	(*DeletePasswordPolicy)(nil), // 66: leasehold.command.DeletePasswordPolicy
-	(*MountConfig)(nil),          // 67: leasehold.command.MountConfig
-	(*EnableMount)(nil),          // 68: leasehold.command.EnableMount
-	(*TuneMount)(nil),            // 69: leasehold.command.TuneMount
-	(*DisableMount)(nil),         // 70: leasehold.command.DisableMount
-	(*FreezeMount)(nil),          // 71: leasehold.command.FreezeMount
-	(*ThawMount)(nil),            // 72: leasehold.command.ThawMount
-	(*SetMountHealth)(nil),       // 73: leasehold.command.SetMountHealth
-	(*RetryRevocations)(nil),     // 74: leasehold.command.RetryRevocations
-	(*MoveMount)(nil),            // 75: leasehold.command.MoveMount
-	(*PutEntry)(nil),             // 76: leasehold.command.PutEntry
-	(*SwapEntry)(nil),            // 77: leasehold.command.SwapEntry
-	(*DeleteEntry)(nil),          // 78: leasehold.command.DeleteEntry
-	(*PutNamespace)(nil),         // 79: leasehold.command.PutNamespace
-	(*DeleteNamespace)(nil),      // 80: leasehold.command.DeleteNamespace
-	(*CreateNamespace)(nil),      // 81: leasehold.command.CreateNamespace
-	(*CloseNamespace)(nil),       // 82: leasehold.command.CloseNamespace
-	(*PutAudit)(nil),             // 83: leasehold.command.PutAudit
-	(*DeleteAudit)(nil),          // 84: leasehold.command.DeleteAudit
-	(*Header)(nil),               // 85: leasehold.command.Header
-	(*SealChange)(nil),           // 86: leasehold.command.SealChange
-	(*RestoreHold)(nil),          // 87: leasehold.command.RestoreHold
-	(*Extension)(nil),            // 88: leasehold.command.Extension
-	(*Provenance)(nil),           // 89: leasehold.command.Provenance
-	(*Ending)(nil),               // 90: leasehold.command.Ending
-	(*Requester)(nil),            // 91: leasehold.command.Requester
-	(*Holder)(nil),               // 92: leasehold.command.Holder
-	(*Lease)(nil),                // 93: leasehold.command.Lease
-	(*Pair)(nil),                 // 94: leasehold.command.Pair
-	(*Token)(nil),                // 95: leasehold.command.Token
-	(*TokenGroups)(nil),          // 96: leasehold.command.TokenGroups
-	(*TokenIdentity)(nil),        // 97: leasehold.command.TokenIdentity
-	(*Mount)(nil),                // 98: leasehold.command.Mount
-	(*DownConnection)(nil),       // 99: leasehold.command.DownConnection
-	(*Frozen)(nil),               // 100: leasehold.command.Frozen
-	(*Policy)(nil),               // 101: leasehold.command.Policy
-	(*Entry)(nil),                // 102: leasehold.command.Entry
-	(*Namespace)(nil),            // 103: leasehold.command.Namespace
-	(*Job)(nil),                  // 104: leasehold.command.Job
-	(*Node)(nil),                 // 105: leasehold.command.Node
-	(*JoinTokenRecord)(nil),      // 106: leasehold.command.JoinTokenRecord
-	(*IdempotencyRecord)(nil),    // 107: leasehold.command.IdempotencyRecord
-	(*Journal)(nil),              // 108: leasehold.command.Journal
-	(*Creator)(nil),              // 109: leasehold.command.Creator
-	(*AuditRecord)(nil),          // 110: leasehold.command.AuditRecord
-	(*LockCommon)(nil),           // 111: leasehold.command.LockCommon
-	(*Lock)(nil),                 // 112: leasehold.command.Lock
-	(*LockPlace)(nil),            // 113: leasehold.command.LockPlace
-	(*LockWaiter)(nil),           // 114: leasehold.command.LockWaiter
-	(*CallProgress)(nil),         // 115: leasehold.command.CallProgress
-	(*Progress)(nil),             // 116: leasehold.command.Progress
-	(*Swapped)(nil),              // 117: leasehold.command.Swapped
-	(*Outcome)(nil),              // 118: leasehold.command.Outcome
-	(*Cap)(nil),                  // 119: leasehold.command.Cap
-	(*QuotaUse)(nil),             // 120: leasehold.command.QuotaUse
-	(*LockDelay)(nil),            // 121: leasehold.command.LockDelay
-	nil,                          // 122: leasehold.command.Grant.LabelsEntry
-	nil,                          // 123: leasehold.command.EnableMount.OptionsEntry
-	nil,                          // 124: leasehold.command.TuneMount.OptionsEntry
-	nil,                          // 125: leasehold.command.PutNamespace.MetadataEntry
-	nil,                          // 126: leasehold.command.PutAudit.OptionsEntry
+	(*OrphanSearch)(nil),         // 47: leasehold.command.OrphanSearch
+	(*Criteria)(nil),             // 48: leasehold.command.Criteria
+	(*RevokeFound)(nil),          // 49: leasehold.command.RevokeFound
+	(*PaceJob)(nil),              // 50: leasehold.command.PaceJob
+	(*KeepHistory)(nil),          // 51: leasehold.command.KeepHistory
+	(*PutQuota)(nil),             // 52: leasehold.command.PutQuota
+	(*DeleteQuota)(nil),          // 53: leasehold.command.DeleteQuota
+	(*SetQuotaConfig)(nil),       // 54: leasehold.command.SetQuotaConfig
+	(*Paths)(nil),                // 55: leasehold.command.Paths
+	(*OpenJob)(nil),              // 56: leasehold.command.OpenJob
+	(*OpenTidy)(nil),             // 57: leasehold.command.OpenTidy
+	(*Sweep)(nil),                // 58: leasehold.command.Sweep
+	(*CreateToken)(nil),          // 59: leasehold.command.CreateToken
+	(*RenewToken)(nil),           // 60: leasehold.command.RenewToken
+	(*UseToken)(nil),             // 61: leasehold.command.UseToken
+	(*RevokeToken)(nil),          // 62: leasehold.command.RevokeToken
+	(*PutPolicy)(nil),            // 63: leasehold.command.PutPolicy
+	(*PolicyTemplates)(nil),      // 64: leasehold.command.PolicyTemplates
+	(*DeletePolicy)(nil),         // 65: leasehold.command.DeletePolicy
+	(*PutPasswordPolicy)(nil),    // 66: leasehold.command.PutPasswordPolicy
+	(*DeletePasswordPolicy)(nil), // 67: leasehold.command.DeletePasswordPolicy
+	(*MountConfig)(nil),          // 68: leasehold.command.MountConfig
+	(*EnableMount)(nil),          // 69: leasehold.command.EnableMount
+	(*TuneMount)(nil),            // 70: leasehold.command.TuneMount
+	(*DisableMount)(nil),         // 71: leasehold.command.DisableMount
+	(*FreezeMount)(nil),          // 72: leasehold.command.FreezeMount
+	(*ThawMount)(nil),            // 73: leasehold.command.ThawMount
+	(*SetMountHealth)(nil),       // 74: leasehold.command.SetMountHealth
+	(*RetryRevocations)(nil),     // 75: leasehold.command.RetryRevocations
+	(*MoveMount)(nil),            // 76: leasehold.command.MoveMount
+	(*PutEntry)(nil),             // 77: leasehold.command.PutEntry
+	(*SwapEntry)(nil),            // 78: leasehold.command.SwapEntry
+	(*DeleteEntry)(nil),          // 79: leasehold.command.DeleteEntry
+	(*PutNamespace)(nil),         // 80: leasehold.command.PutNamespace
+	(*DeleteNamespace)(nil),      // 81: leasehold.command.DeleteNamespace
+	(*CreateNamespace)(nil),      // 82: leasehold.command.CreateNamespace
+	(*CloseNamespace)(nil),       // 83: leasehold.command.CloseNamespace
+	(*PutAudit)(nil),             // 84: leasehold.command.PutAudit
+	(*DeleteAudit)(nil),          // 85: leasehold.command.DeleteAudit
+	(*Header)(nil),               // 86: leasehold.command.Header
+	(*SealChange)(nil),           // 87: leasehold.command.SealChange
+	(*RestoreHold)(nil),          // 88: leasehold.command.RestoreHold
+	(*Extension)(nil),            // 89: leasehold.command.Extension
+	(*Provenance)(nil),           // 90: leasehold.command.Provenance
+	(*Ending)(nil),               // 91: leasehold.command.Ending
+	(*Requester)(nil),            // 92: leasehold.command.Requester
+	(*Holder)(nil),               // 93: leasehold.command.Holder
+	(*Lease)(nil),                // 94: leasehold.command.Lease
+	(*Pair)(nil),                 // 95: leasehold.command.Pair
+	(*Token)(nil),                // 96: leasehold.command.Token
+	(*TokenGroups)(nil),          // 97: leasehold.command.TokenGroups
+	(*TokenIdentity)(nil),        // 98: leasehold.command.TokenIdentity
+	(*Mount)(nil),                // 99: leasehold.command.Mount
+	(*DownConnection)(nil),       // 100: leasehold.command.DownConnection
+	(*Frozen)(nil),               // 101: leasehold.command.Frozen
+	(*Policy)(nil),               // 102: leasehold.command.Policy
+	(*Entry)(nil),                // 103: leasehold.command.Entry
+	(*Namespace)(nil),            // 104: leasehold.command.Namespace
+	(*Job)(nil),                  // 105: leasehold.command.Job
+	(*Node)(nil),                 // 106: leasehold.command.Node
+	(*JoinTokenRecord)(nil),      // 107: leasehold.command.JoinTokenRecord
+	(*IdempotencyRecord)(nil),    // 108: leasehold.command.IdempotencyRecord
+	(*Journal)(nil),              // 109: leasehold.command.Journal
+	(*Creator)(nil),              // 110: leasehold.command.Creator
+	(*AuditRecord)(nil),          // 111: leasehold.command.AuditRecord
+	(*LockCommon)(nil),           // 112: leasehold.command.LockCommon
+	(*Lock)(nil),                 // 113: leasehold.command.Lock
+	(*LockPlace)(nil),            // 114: leasehold.command.LockPlace
+	(*LockWaiter)(nil),           // 115: leasehold.command.LockWaiter
+	(*CallProgress)(nil),         // 116: leasehold.command.CallProgress
+	(*Progress)(nil),             // 117: leasehold.command.Progress
+	(*Swapped)(nil),              // 118: leasehold.command.Swapped
+	(*Outcome)(nil),              // 119: leasehold.command.Outcome
+	(*Cap)(nil),                  // 120: leasehold.command.Cap
+	(*QuotaUse)(nil),             // 121: leasehold.command.QuotaUse
+	(*LockDelay)(nil),            // 122: leasehold.command.LockDelay
+	nil,                          // 123: leasehold.command.Grant.LabelsEntry
+	nil,                          // 124: leasehold.command.EnableMount.OptionsEntry
+	nil,                          // 125: leasehold.command.TuneMount.OptionsEntry
+	nil,                          // 126: leasehold.command.PutNamespace.MetadataEntry
+	nil,                          // 127: leasehold.command.PutAudit.OptionsEntry
 }
 var file_command_proto_depIdxs = []int32{
-	95,  // 0: leasehold.command.Init.root:type_name -> leasehold.command.Token
-	68,  // 1: leasehold.command.Init.token_mount:type_name -> leasehold.command.EnableMount
+	96,  // 0: leasehold.command.Init.root:type_name -> leasehold.command.Token
+	69,  // 1: leasehold.command.Init.token_mount:type_name -> leasehold.command.EnableMount
 	23,  // 2: leasehold.command.Reseal.values:type_name -> leasehold.command.Resealed
-	122, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
+	123, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
 	26,  // 4: leasehold.command.Grant.idempotency:type_name -> leasehold.command.Idempotency
 	25,  // 5: leasehold.command.Issue.grant:type_name -> leasehold.command.Grant
 	25,  // 6: leasehold.command.Reserve.grant:type_name -> leasehold.command.Grant
@@ -10176,63 +10263,65 @@ var file_command_proto_depIdxs = []int32{
 	36,  // 8: leasehold.command.Expire.leases:type_name -> leasehold.command.Ref
 	25,  // 9: leasehold.command.Acquire.grant:type_name -> leasehold.command.Grant
 	26,  // 10: leasehold.command.Leave.idempotency:type_name -> leasehold.command.Idempotency
-	47,  // 11: leasehold.command.Selector.criteria:type_name -> leasehold.command.Criteria
-	47,  // 12: leasehold.command.RevokeFound.criteria:type_name -> leasehold.command.Criteria
-	54,  // 13: leasehold.command.SetQuotaConfig.exempt_paths:type_name -> leasehold.command.Paths
-	54,  // 14: leasehold.command.SetQuotaConfig.absolute_exempt_paths:type_name -> leasehold.command.Paths
-	46,  // 15: leasehold.command.OpenJob.selector:type_name -> leasehold.command.Selector
-	95,  // 16: leasehold.command.CreateToken.token:type_name -> leasehold.command.Token
-	34,  // 17: leasehold.command.RenewToken.limits:type_name -> leasehold.command.RoleLimits
-	63,  // 18: leasehold.command.PutPolicy.templates:type_name -> leasehold.command.PolicyTemplates
-	123, // 19: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
-	67,  // 20: leasehold.command.EnableMount.config:type_name -> leasehold.command.MountConfig
-	124, // 21: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
-	67,  // 22: leasehold.command.TuneMount.config:type_name -> leasehold.command.MountConfig
-	125, // 23: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
-	79,  // 24: leasehold.command.CreateNamespace.namespace:type_name -> leasehold.command.PutNamespace
-	68,  // 25: leasehold.command.CreateNamespace.token_mount:type_name -> leasehold.command.EnableMount
-	126, // 26: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
-	87,  // 27: leasehold.command.Header.restore_hold:type_name -> leasehold.command.RestoreHold
-	86,  // 28: leasehold.command.Header.seal_change:type_name -> leasehold.command.SealChange
-	7,   // 29: leasehold.command.Header.identity:type_name -> leasehold.command.Identify
-	5,   // 30: leasehold.command.Header.leaderships:type_name -> leasehold.command.Leadership
-	89,  // 31: leasehold.command.Header.provenance:type_name -> leasehold.command.Provenance
-	8,   // 32: leasehold.command.RestoreHold.source_members:type_name -> leasehold.command.PutNode
-	88,  // 33: leasehold.command.RestoreHold.extension:type_name -> leasehold.command.Extension
-	91,  // 34: leasehold.command.Ending.requester:type_name -> leasehold.command.Requester
-	92,  // 35: leasehold.command.Requester.inherited:type_name -> leasehold.command.Holder
-	94,  // 36: leasehold.command.Lease.labels:type_name -> leasehold.command.Pair
-	90,  // 37: leasehold.command.Lease.ending:type_name -> leasehold.command.Ending
-	94,  // 38: leasehold.command.Token.meta:type_name -> leasehold.command.Pair
-	97,  // 39: leasehold.command.Token.identity:type_name -> leasehold.command.TokenIdentity
-	96,  // 40: leasehold.command.Token.groups:type_name -> leasehold.command.TokenGroups
-	92,  // 41: leasehold.command.Token.holder:type_name -> leasehold.command.Holder
-	94,  // 42: leasehold.command.TokenIdentity.meta:type_name -> leasehold.command.Pair
-	68,  // 43: leasehold.command.Mount.spec:type_name -> leasehold.command.EnableMount
-	94,  // 44: leasehold.command.Mount.options:type_name -> leasehold.command.Pair
-	100, // 45: leasehold.command.Mount.frozen:type_name -> leasehold.command.Frozen
-	99,  // 46: leasehold.command.Mount.down_connections:type_name -> leasehold.command.DownConnection
-	94,  // 47: leasehold.command.Namespace.metadata:type_name -> leasehold.command.Pair
-	46,  // 48: leasehold.command.Job.selector:type_name -> leasehold.command.Selector
-	8,   // 49: leasehold.command.Node.spec:type_name -> leasehold.command.PutNode
-	83,  // 50: leasehold.command.AuditRecord.spec:type_name -> leasehold.command.PutAudit
-	94,  // 51: leasehold.command.AuditRecord.options:type_name -> leasehold.command.Pair
-	113, // 52: leasehold.command.Lock.places:type_name -> leasehold.command.LockPlace
-	42,  // 53: leasehold.command.LockWaiter.request:type_name -> leasehold.command.Acquire
-	94,  // 54: leasehold.command.LockWaiter.labels:type_name -> leasehold.command.Pair
-	116, // 55: leasehold.command.CallProgress.items:type_name -> leasehold.command.Progress
-	95,  // 56: leasehold.command.Progress.used:type_name -> leasehold.command.Token
-	117, // 57: leasehold.command.Progress.swapped:type_name -> leasehold.command.Swapped
-	118, // 58: leasehold.command.Progress.done:type_name -> leasehold.command.Outcome
-	93,  // 59: leasehold.command.Outcome.lease:type_name -> leasehold.command.Lease
-	95,  // 60: leasehold.command.Outcome.token:type_name -> leasehold.command.Token
-	119, // 61: leasehold.command.Outcome.cap:type_name -> leasehold.command.Cap
-	120, // 62: leasehold.command.Outcome.quotas:type_name -> leasehold.command.QuotaUse
-	63,  // [63:63] is the sub-list for method output_type
-	63,  // [63:63] is the sub-list for method input_type
-	63,  // [63:63] is the sub-list for extension type_name
-	63,  // [63:63] is the sub-list for extension extendee
-	0,   // [0:63] is the sub-list for field type_name
+	48,  // 11: leasehold.command.Selector.criteria:type_name -> leasehold.command.Criteria
+	47,  // 12: leasehold.command.Selector.orphans:type_name -> leasehold.command.OrphanSearch
+	48,  // 13: leasehold.command.OrphanSearch.criteria:type_name -> leasehold.command.Criteria
+	48,  // 14: leasehold.command.RevokeFound.criteria:type_name -> leasehold.command.Criteria
+	55,  // 15: leasehold.command.SetQuotaConfig.exempt_paths:type_name -> leasehold.command.Paths
+	55,  // 16: leasehold.command.SetQuotaConfig.absolute_exempt_paths:type_name -> leasehold.command.Paths
+	46,  // 17: leasehold.command.OpenJob.selector:type_name -> leasehold.command.Selector
+	96,  // 18: leasehold.command.CreateToken.token:type_name -> leasehold.command.Token
+	34,  // 19: leasehold.command.RenewToken.limits:type_name -> leasehold.command.RoleLimits
+	64,  // 20: leasehold.command.PutPolicy.templates:type_name -> leasehold.command.PolicyTemplates
+	124, // 21: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
+	68,  // 22: leasehold.command.EnableMount.config:type_name -> leasehold.command.MountConfig
+	125, // 23: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
+	68,  // 24: leasehold.command.TuneMount.config:type_name -> leasehold.command.MountConfig
+	126, // 25: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
+	80,  // 26: leasehold.command.CreateNamespace.namespace:type_name -> leasehold.command.PutNamespace
+	69,  // 27: leasehold.command.CreateNamespace.token_mount:type_name -> leasehold.command.EnableMount
+	127, // 28: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
+	88,  // 29: leasehold.command.Header.restore_hold:type_name -> leasehold.command.RestoreHold
+	87,  // 30: leasehold.command.Header.seal_change:type_name -> leasehold.command.SealChange
+	7,   // 31: leasehold.command.Header.identity:type_name -> leasehold.command.Identify
+	5,   // 32: leasehold.command.Header.leaderships:type_name -> leasehold.command.Leadership
+	90,  // 33: leasehold.command.Header.provenance:type_name -> leasehold.command.Provenance
+	8,   // 34: leasehold.command.RestoreHold.source_members:type_name -> leasehold.command.PutNode
+	89,  // 35: leasehold.command.RestoreHold.extension:type_name -> leasehold.command.Extension
+	92,  // 36: leasehold.command.Ending.requester:type_name -> leasehold.command.Requester
+	93,  // 37: leasehold.command.Requester.inherited:type_name -> leasehold.command.Holder
+	95,  // 38: leasehold.command.Lease.labels:type_name -> leasehold.command.Pair
+	91,  // 39: leasehold.command.Lease.ending:type_name -> leasehold.command.Ending
+	95,  // 40: leasehold.command.Token.meta:type_name -> leasehold.command.Pair
+	98,  // 41: leasehold.command.Token.identity:type_name -> leasehold.command.TokenIdentity
+	97,  // 42: leasehold.command.Token.groups:type_name -> leasehold.command.TokenGroups
+	93,  // 43: leasehold.command.Token.holder:type_name -> leasehold.command.Holder
+	95,  // 44: leasehold.command.TokenIdentity.meta:type_name -> leasehold.command.Pair
+	69,  // 45: leasehold.command.Mount.spec:type_name -> leasehold.command.EnableMount
+	95,  // 46: leasehold.command.Mount.options:type_name -> leasehold.command.Pair
+	101, // 47: leasehold.command.Mount.frozen:type_name -> leasehold.command.Frozen
+	100, // 48: leasehold.command.Mount.down_connections:type_name -> leasehold.command.DownConnection
+	95,  // 49: leasehold.command.Namespace.metadata:type_name -> leasehold.command.Pair
+	46,  // 50: leasehold.command.Job.selector:type_name -> leasehold.command.Selector
+	8,   // 51: leasehold.command.Node.spec:type_name -> leasehold.command.PutNode
+	84,  // 52: leasehold.command.AuditRecord.spec:type_name -> leasehold.command.PutAudit
+	95,  // 53: leasehold.command.AuditRecord.options:type_name -> leasehold.command.Pair
+	114, // 54: leasehold.command.Lock.places:type_name -> leasehold.command.LockPlace
+	42,  // 55: leasehold.command.LockWaiter.request:type_name -> leasehold.command.Acquire
+	95,  // 56: leasehold.command.LockWaiter.labels:type_name -> leasehold.command.Pair
+	117, // 57: leasehold.command.CallProgress.items:type_name -> leasehold.command.Progress
+	96,  // 58: leasehold.command.Progress.used:type_name -> leasehold.command.Token
+	118, // 59: leasehold.command.Progress.swapped:type_name -> leasehold.command.Swapped
+	119, // 60: leasehold.command.Progress.done:type_name -> leasehold.command.Outcome
+	94,  // 61: leasehold.command.Outcome.lease:type_name -> leasehold.command.Lease
+	96,  // 62: leasehold.command.Outcome.token:type_name -> leasehold.command.Token
+	120, // 63: leasehold.command.Outcome.cap:type_name -> leasehold.command.Cap
+	121, // 64: leasehold.command.Outcome.quotas:type_name -> leasehold.command.QuotaUse
+	65,  // [65:65] is the sub-list for method output_type
+	65,  // [65:65] is the sub-list for method input_type
+	65,  // [65:65] is the sub-list for extension type_name
+	65,  // [65:65] is the sub-list for extension extendee
+	0,   // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -10240,15 +10329,15 @@ func file_command_proto_init() {
 	if File_command_proto != nil {
 		return
 	}
-	file_command_proto_msgTypes[53].OneofWrappers = []any{}
-	file_command_proto_msgTypes[116].OneofWrappers = []any{}
+	file_command_proto_msgTypes[54].OneofWrappers = []any{}
+	file_command_proto_msgTypes[117].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_command_proto_rawDesc), len(file_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   127,
+			NumMessages:   128,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/param"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -38,20 +37,17 @@ func (h *leaseHandlers) revokeFound(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	foundBelow := false
-	how.CoversOrphansIn = func(ns *fsm.Namespace) error {
-		foundBelow = true
-		return c.CheckOrphansIn(ns)
-	}
-
+	how.CoversOrphansIn = c.CheckOrphansIn
 	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, k))
 	job, err := h.lessor.RevokeFound(c.Context(), c.Namespace().ID, k, displayOf(k), how)
 	c.TellCriteria(k)
 
-	if err == nil && !foundBelow && h.lessor.FoundNothing(c.Context(), c.Namespace().ID, k, job) {
+	if err == nil && h.lessor.FoundNothing(c.Context(), c.Namespace().ID, k, job) {
 		route.TellNoneRevoked(c)
 	}
-	if job != 0 && !k.Orphans && h.lessor.MayHaveOrphans(c.Context(), c.Namespace().ID, k) {
+
+	// Even a revocation that includes orphans misses one that is created at the same moment, in a namespace that had none.
+	if job != 0 && h.lessor.MayHaveOrphans(c.Context(), c.Namespace().ID, k) {
 		c.TellNotCovered("orphan tokens of this holder stay valid, with their leases: a preview lists them, and -include-orphans ends them")
 	}
 	return route.Revoked(c, job, how.Sync, err)

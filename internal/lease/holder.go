@@ -38,7 +38,7 @@ func (h *Holder) IsCalled(name string) bool {
 	if name == h.Name {
 		return true
 	}
-	if h.ExactName || !FoldsNames(h.Auth) {
+	if h.ExactName || !FoldsNames(h.Auth) || len(name) > MaxIDLen {
 		return false
 	}
 
@@ -53,7 +53,7 @@ func (h *Holder) IsCalled(name string) bool {
 func Spellings(name string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		// A user's name is a part of a lease ID, so it cannot be longer.
-		if !yield(name) || FoldName(name) == name || len(strings.TrimSpace(name)) > MaxIDLen {
+		if !yield(name) || len(name) > MaxIDLen || FoldName(name) == name {
 			return
 		}
 

@@ -1,5 +1,7 @@
 package lease
 
+import "slices"
+
 // SelectorKind is the way in which a revocation job selects leases.
 type SelectorKind uint8
 
@@ -38,6 +40,37 @@ type Selector struct {
 	// Display is the selector as users know it, such as the prefix, the token's accessor or the mount's path.
 	Display  string
 	Criteria *Criteria // what a search selects by; only for SelectFound
+	// Orphans adds a holder's orphans in namespaces below to a search. It is nil if there are none.
+	Orphans *OrphanSearch
+}
+
+// OrphanSearch selects orphans in several namespaces.
+type OrphanSearch struct {
+	Namespaces []string // their IDs, sorted
+	Criteria   Criteria
+}
+
+// CriteriaIn returns the criteria by which a search selects the leases of a namespace, nil if it selects none there.
+func (s *Selector) CriteriaIn(namespace string) *Criteria {
+	if namespace == s.Namespace {
+		return s.Criteria
+	}
+
+	if s.Orphans != nil {
+		if _, listed := slices.BinarySearch(s.Orphans.Namespaces, namespace); listed {
+			return &s.Orphans.Criteria
+		}
+	}
+	return nil
+}
+
+// NamespaceAt returns the ID of one of the namespaces in which a search selects leases. Its own is at the place 0. Beyond the last place, ok
+// is false.
+func (s *Selector) NamespaceAt(place int) (id string, ok bool) {
+	if place > 0 && s.Orphans != nil && place <= len(s.Orphans.Namespaces) {
+		return s.Orphans.Namespaces[place-1], true
+	}
+	return s.Namespace, place == 0
 }
 
 // JobState is the phase of a job.
@@ -108,6 +141,7 @@ type Job struct {
 	// belonged to its tokens.
 	Unmatched   bool
 	Cursor      string // the ID of the last lease that was swept
+	Place       int    // for a search: the namespace that Cursor is in, as Selector.NamespaceAt takes it
 	TokenRoot   string // the hash of the token whose tree is being swept; empty if there is none
 	TokenCursor string // the hash of the token that the sweep has reached in that tree
 }

@@ -40,6 +40,9 @@ func (n Names) CutHome(name string) (home, login string) {
 	return "", name
 }
 
+// LoginIn undoes CutHome.
+func LoginIn(home, login string) string { return strings.TrimSuffix(home, "/") + "/" + authPath(login) }
+
 // HomeOf returns the namespace that a login of this namespace has as a criterion. Plain tokens have logged in nowhere, so they get "", which
 // matches those of any namespace.
 func (n Names) HomeOf(login lease.Login) string {
@@ -100,7 +103,7 @@ func (n Names) LoginPath(name string) string {
 	}
 
 	if home != "" && home != n.Namespace() {
-		return strings.TrimSuffix(home, "/") + "/" + authPath(name)
+		return LoginIn(home, name)
 	}
 	return strings.TrimPrefix(authPath(name), mounts.AuthPath)
 }

@@ -32,6 +32,7 @@ func (f *Feed) Lease(namespace, id string, now lease.Time) (*LeaseHistory, error
 		}
 		if l := v.Lease(id); l != nil && l.Namespace == namespace {
 			a.Lease, a.Record, a.Status = l, v.Describe(l), v.EffectiveStatus(l, now)
+			a.Record.Username = l.ExternalName()
 		}
 	})
 

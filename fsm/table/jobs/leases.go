@@ -81,7 +81,7 @@ func (t *Table) Covers(l *lease.Lease, matches func(*lease.Lease, *lease.Criteri
 	}
 
 	for _, j := range t.searching {
-		if j.Covers() > l.Seq && l.Namespace == j.Selector.Namespace && matches(l, j.Selector.Criteria) {
+		if k := j.Selector.CriteriaIn(l.Namespace); k != nil && j.Covers() > l.Seq && matches(l, k) {
 			return true
 		}
 	}

@@ -22,15 +22,21 @@ func HolderName(r *client.Requester) string {
 	return cmp.Or(r.Holder, "(unknown)")
 }
 
-// HolderLogin returns the login of a requester's holder, which for an orphan is that of its creator. r may be nil.
+// HolderLogin returns the login of a requester's holder, which for an orphan is that of its creator, if that has one. r may be nil.
 func HolderLogin(r *client.Requester) client.Creator {
 	switch {
 	case r == nil:
 		return client.Creator{}
-	case r.Creator != nil && r.Creator.DisplayName == r.Holder:
+	case r.Creator != nil && IsLogin(r.Creator.Auth):
 		return *r.Creator
 	}
 	return client.Creator{DisplayName: HolderName(r), Auth: r.Auth, AuthRole: r.AuthRole, AuthNamespace: r.AuthNamespace}
+}
+
+// IsLogin reports whether the path of an auth method is one at which clients log in, and not that of plain tokens.
+func IsLogin(auth string) bool {
+	holder := lease.Holder{Login: lease.Login{Auth: auth}}
+	return holder.IsLogin()
 }
 
 // TokenName returns what the name of its holder does not say about the requesting token: its own name, and that it is an orphan.

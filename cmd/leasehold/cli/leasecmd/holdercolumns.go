@@ -5,7 +5,6 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // withHolders adds to a table the columns that tell its requesters apart, where they are needed. It has a row of titles, and then one for
@@ -15,7 +14,7 @@ func withHolders(rows [][]string, requesters []*client.Requester) [][]string {
 	homes := make([]string, len(requesters))
 	for i, r := range requesters {
 		tokens[i] = kit.TokenName(r)
-		if login := kit.HolderLogin(r); (&lease.Holder{Login: lease.Login{Auth: login.Auth}}).IsLogin() {
+		if login := kit.HolderLogin(r); kit.IsLogin(login.Auth) {
 			homes[i] = login.AuthNamespace
 		}
 	}
