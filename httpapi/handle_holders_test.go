@@ -75,7 +75,8 @@ func TestARevocationByANameOfTwoPeopleIsRefused(t *testing.T) {
 				t.Errorf("%s: got %d %s, want a refusal that names both", path, got.status, got.text)
 			}
 		}
-		want(t, "where only one has leases", r.root("POST", "team/sys/leases/preview", `{"display_name":"corp-carol","prefix":"auth"}`), 200)
+		const onlyLocal = `{"display_name":"corp-carol","prefix":"auth"}`
+		want(t, "where only one has leases", r.root("POST", "team/sys/leases/preview", onlyLocal), 200)
 
 		want(t, "the guest", r.root("POST", "team/sys/leases/revoke-search", `{"display_name":"corp-carol","auth":"root/auth/corp"}`), 202)
 		if got := r.found("team/", "mount=db&status=active"); !slices.Equal(got, []string{ofLocal}) {
@@ -199,8 +200,8 @@ func TestATokenWithoutALoginIsItsOwnHolder(t *testing.T) {
 			t.Errorf("got %q", table)
 		}
 
-		accessor := r.Token(admin).Accessor
-		for _, body := range []string{`"mount":"jobs"`, `"accessor":"` + accessor + `"`, `"display_name":"token-admin","accessor":"` + accessor + `"`} {
+		byAccessor := fmt.Sprintf(`"accessor":%q`, r.Token(admin).Accessor)
+		for _, body := range []string{`"mount":"jobs"`, byAccessor, `"display_name":"token-admin",` + byAccessor} {
 			want(t, body, r.root("POST", "sys/leases/revoke-search", `{"include_orphans":true,`+body+`}`), 400)
 		}
 		want(t, "without criteria", r.root("POST", "sys/leases/revoke-search", `{"include_orphans":true}`), 400)

@@ -67,7 +67,8 @@ func TestATokenThatHasLostItsParentEndsWithItsLoginAndNotWithItsPerson(t *testin
 		for ending, body := range []string{`{"auth":"corp","display_name":"corp-carol"}`, `{"auth":"corp/carol"}`} {
 			got := dataOf[client.RevocationPreview](t, r.root("POST", "sys/leases/preview", body))
 			if got.Leases != ending || got.OrphanLeases != 1-ending {
-				t.Errorf("%s: the preview ends %d leases and lists %d apart, want %d and %d", body, got.Leases, got.OrphanLeases, ending, 1-ending)
+				t.Errorf("%s: the preview ends %d leases and lists %d apart, want %d and %d",
+					body, got.Leases, got.OrphanLeases, ending, 1-ending)
 			}
 
 			r.root("POST", "sys/leases/revoke-search", body)

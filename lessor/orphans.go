@@ -68,8 +68,8 @@ func (l *Lessor) findsOrphans(ctx context.Context, s fsm.Search, skip func(*fsm.
 	return l.findsActive(ctx, s, skip)
 }
 
-// MayHaveOrphans reports whether the holder that criteria describe has valid orphans that match them. It is also true if there is no time to
-// find out.
+// MayHaveOrphans reports whether the holder that criteria describe has valid orphans that match them. It is also true if there is no time
+// to find out.
 func (l *Lessor) MayHaveOrphans(ctx context.Context, ns string, of Criteria) bool {
 	ctx, cancel := context.WithTimeout(ctx, maxLookForAny)
 	defer cancel()

@@ -282,7 +282,8 @@ func (d *decoder) record(number uint64) Record {
 
 	// The first two bytes are the kind and the flags.
 	flags := head[1]
-	r := Record{Number: number, Kind: Kind(head[0]), Plain: flags&flagPlain != 0, Token: flags&flagToken != 0, Warned: flags&flagWarned != 0}
+	r := Record{Number: number, Kind: Kind(head[0])}
+	r.Plain, r.Token, r.Warned = flags&flagPlain != 0, flags&flagToken != 0, flags&flagWarned != 0
 	r.From.ExactName, r.From.Orphan = flags&flagExactName != 0, flags&flagOrphan != 0
 	if flags&flagDigest != 0 {
 		copy(r.Name[:], d.take(uint64(len(r.Name))))

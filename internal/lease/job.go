@@ -64,8 +64,8 @@ func (s *Selector) CriteriaIn(namespace string) *Criteria {
 	return nil
 }
 
-// NamespaceAt returns the ID of one of the namespaces in which a search selects leases. Its own is at the place 0. Beyond the last place, ok
-// is false.
+// NamespaceAt returns the ID of one of the namespaces in which a search selects leases. Its own is at the place 0. Beyond the last place,
+// ok is false.
 func (s *Selector) NamespaceAt(place int) (id string, ok bool) {
 	if place > 0 && s.Orphans != nil && place <= len(s.Orphans.Namespaces) {
 		return s.Orphans.Namespaces[place-1], true

@@ -37,7 +37,7 @@ func requesterField(name string, of func(*client.Requester) *string) field {
 	}}
 }
 
-// creatorField returns the field for a cell about the creator of an orphan. Outside of tables, each such field stands for the whole creator.
+// creatorField returns the field for a cell about the creator of an orphan. Outside of tables, it stands for the whole creator.
 func creatorField(name string, cell func(*client.Creator) string) field {
 	return field{name, func(to, from *client.FoundLease) {
 		if from.Requester == nil || from.Requester.Creator == nil {

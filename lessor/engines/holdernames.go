@@ -43,8 +43,8 @@ func (n Names) CutHome(name string) (home, login string) {
 // LoginIn undoes CutHome.
 func LoginIn(home, login string) string { return strings.TrimSuffix(home, "/") + "/" + authPath(login) }
 
-// HomeOf returns the namespace that a login of this namespace has as a criterion. Plain tokens have logged in nowhere, so they get "", which
-// matches those of any namespace.
+// HomeOf returns the namespace that a login of this namespace has as a criterion. Plain tokens have logged in nowhere, so they get "",
+// which matches those of any namespace.
 func (n Names) HomeOf(login lease.Login) string {
 	if login.Auth == "" || login == (lease.Login{Auth: mounts.TokenPath}) {
 		return ""

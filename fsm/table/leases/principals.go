@@ -150,8 +150,8 @@ func (t *Table) Regroup() {
 	})
 }
 
-// Principals calls fn with principals of a namespace, by the names of their tokens, while it returns true. If a display name is given, these
-// are all that have it, whatever their login. Otherwise they are those of login, or all if that is zero.
+// Principals calls fn with principals of a namespace, by the names of their tokens, while it returns true. If a display name is given,
+// these are all that have it, whatever their login. Otherwise they are those of login, or all if that is zero.
 func (t *Table) Principals(namespace, displayName string, login lease.Login, fn func(*Principal) bool) {
 	if displayName != "" {
 		t.principals.own.named(namespace, displayName, fn)

@@ -198,8 +198,8 @@ func (s *pastSearch) gone(ctx context.Context, at time.Time, after string) (page
 		}
 
 		// The history does not have the type of the engine.
-		l := client.FoundLease{ID: e.LeaseID, Namespace: e.Namespace, Mount: e.Mount, Role: e.Role, Status: statusGone, Username: e.Username,
-			Requester: e.Requester, IssueTime: e.IssueTime, ExpireTime: e.ExpireTime, EndTime: e.EndTime}
+		l := client.FoundLease{ID: e.LeaseID, Namespace: e.Namespace, Mount: e.Mount, Role: e.Role, Status: statusGone,
+			Username: e.Username, Requester: e.Requester, IssueTime: e.IssueTime, ExpireTime: e.ExpireTime, EndTime: e.EndTime}
 		if e.Type == client.EventForgotten {
 			l.Status = statusMayExist
 		}

@@ -106,7 +106,8 @@ func printOrphans(out *kit.Output, p *client.RevocationPreview, ended bool) {
 	case ended:
 		fmt.Fprintf(out.Stdout, "\nAmong them are orphan tokens and their leases: %s.\n", kit.Thousands(p.OrphanLeases))
 	default:
-		fmt.Fprintf(out.Stdout, "\nOrphan tokens and their leases that end only with -include-orphans: %s.\n", kit.Thousands(p.OrphanLeases))
+		fmt.Fprintf(out.Stdout, "\nOrphan tokens and their leases that end only with -include-orphans: %s.\n",
+			kit.Thousands(p.OrphanLeases))
 	}
 
 	rows := [][]string{{"Leases", "Orphan"}}
