@@ -12,7 +12,7 @@ import (
 // exported declaration. otherLine finds the imports and exports that remain afterwards.
 var (
 	importLine = regexp.MustCompile(`(?m)^import (?:\* as (\w+)|\{ ([^}]+) \}) from "([^"]+)";$`)
-	exportLine = regexp.MustCompile(`(?m)^export ((?:const|class|function|async function) (\w+))`)
+	exportLine = regexp.MustCompile(`(?m)^export ((?:const|class|function|async function\*?) (\w+))`)
 	otherLine  = regexp.MustCompile(`(?m)^(?:import|export)\b.*`)
 )
 

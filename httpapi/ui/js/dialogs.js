@@ -62,7 +62,9 @@ function placeFocus(dialog) {
   const first = dialog.querySelector("[data-first]:not([data-had])");
   if (first) {
     first.dataset.had = "";
-    first.focus();
+
+    // On a small screen, the top of a dialog must be read before the field at its end is filled in.
+    first.focus({ preventScroll: true });
   } else if (!dialog.contains(document.activeElement)) {
     dialog.focus();
   }
@@ -100,7 +102,8 @@ export function typed(self, { want, label, action, act, slash = false, value = "
 // ask shows fields and sends their values: {name, label, hint, value, placeholder, most, mono, check}. check returns what is
 // wrong with a value, "" if nothing is. The dialog closes after a success, and shows the error after a failure. kind is that
 // of its button: "danger" for what cannot be undone. send may use the namespace of the page, since a switch closes the dialog first.
-export function ask(title, { text, fields, action, kind = "primary", send }) {
+// namespace is the one that the dialog names, if send acts in another.
+export function ask(title, { text, fields, action, kind = "primary", send, namespace }) {
   const state = { busy: false, fault: "", values: Object.fromEntries(fields.map((f) => [f.name, f.value ?? ""])) };
   const inputs = fields.map((f, i) => ({ ...f, id: unique("ask"), first: i === 0 }));
   const mistake = () => fields.map((f) => f.check?.(state.values[f.name].trim())).find(Boolean) ?? "";
@@ -128,7 +131,7 @@ export function ask(title, { text, fields, action, kind = "primary", send }) {
       button("Cancel", { click: self.close, key: "cancel" }),
       button(action, { kind, type: "submit", reason: mistake(), busy: state.busy, key: "go" })));
 
-  return open(title, draw).then(refresh);
+  return open(title, draw, { namespace }).then(refresh);
 }
 
 function askedRow(f, values, self) {

@@ -1,31 +1,26 @@
 // Export: the result of a search as the file that "lease search -all-namespaces -format=csv" writes. It is saved only once it is whole.
 
 import { call, Failure, warningOf } from "./api.js";
+import * as csv from "./csv.js";
 import { closeButton, open } from "./dialogs.js";
 import { h } from "./dom.js";
 import { count, forShell, plural } from "./format.js";
 import * as namespaces from "./namespaces.js";
 import { note } from "./notes.js";
 import { button, commandLine, copyable, loading, sentence } from "./parts.js";
+import * as past from "./past.js";
 import { href } from "./routes.js";
 
 const mostRows = 100_000; // a browser holds the whole file in memory
 const page = 10_000;
 
-const columns = ["namespace", "engine", "mount", "role", "username", "display_name", "auth", "auth_role", "auth_namespace",
-  "address", "issue_time", "status", "expire_time", "end_time", "id"];
-const nameColumns = 8; // so many, from the first, hold names that users have chosen
-
-// exportButton saves the leases that a search with these parameters finds, unless isOfNamesake holds for their auth_namespace. With a
-// reason, it is disabled.
-export function exportButton(parameters, isOfNamesake, reason) {
-  return button("Export", { key: "export", reason, click: () => begin(parameters, isOfNamesake) });
-}
+// exportButton saves the leases that a search with these parameters finds. With a reason, it is disabled.
+export const exportButton = (parameters, reason) => button("Export", { key: "export", reason, click: () => begin(parameters) });
 
 const stages = { reading, saved, none, tooMany, failed };
 
-function begin(parameters, isOfNamesake) {
-  const state = { stage: "reading", parameters, isOfNamesake, homes: new Set(), rows: 0, warning: "", fault: null, name: "" };
+function begin(parameters) {
+  const state = { stage: "reading", parameters, rows: 0, warning: "", fault: null, name: "" };
 
   const start = async (self) => {
     try {
@@ -46,66 +41,37 @@ function begin(parameters, isOfNamesake) {
 
 // readAll returns the parts of the file, or null if it would have too many rows.
 async function readAll(self, state) {
-  // Without a byte-order mark, Excel reads the file in a local code page, and garbles names.
-  const parts = ["\ufeff", `${columns.join(",")}\n`];
-  const query = { ...state.parameters, include_child_namespaces: true, format: "csv", fields: columns.join(","), limit: page };
+  const parts = [csv.titles];
+  const pages = state.parameters.existed_at ? pagesOfPast : pagesOfSearch;
+
+  for await (const { lines, warning } of pages(state.parameters, { namespace: self.namespace, signal: self.signal })) {
+    state.rows += lines.length;
+    if (state.rows > mostRows) return null;
+
+    parts.push(lines.join(""));
+    state.warning ||= warning;
+    self.redraw();
+  }
+  return parts;
+}
+
+async function* pagesOfSearch(parameters, options) {
+  const query = { ...parameters, include_child_namespaces: true, format: "csv", fields: csv.columns.join(","), limit: page };
 
   // A page may be short or empty without being the last.
   do {
-    const answer = await call("GET", "sys/leases/search", { query, raw: true, namespace: self.namespace, signal: self.signal });
+    const answer = await call("GET", "sys/leases/search", { ...options, query, raw: true });
     if (answer.headers.get("X-Leasehold-Child-Namespaces") !== "true") {
       throw new Failure(400, ["this node cannot cover the namespaces below, because it runs an earlier version"]);
     }
 
-    const rows = rowsOf(answer.body).slice(1).filter((cells) => !state.isOfNamesake(homeIn(cells)));
-    state.rows += rows.length;
-    if (state.rows > mostRows) return null;
-
-    for (const cells of rows) state.homes.add(homeIn(cells));
-    parts.push(rows.map((cells) => `${cells.join(",")}\n`).join(""));
-    state.warning ||= warningOf(answer);
+    yield { lines: csv.linesOfTable(answer.body), warning: warningOf(answer) };
     query.after = answer.headers.get("X-Leasehold-Next");
-    self.redraw();
   } while (query.after);
-
-  return parts;
 }
 
-// homeIn returns the auth_namespace of a row, without the apostrophe that the server puts before what looks like a formula.
-const homeIn = (cells) => cells[columns.indexOf("auth_namespace")].replace(/^'/, "");
-
-// rowsOf returns the cells of each row of a CSV text, as they are written there, but with the names protected from conversion.
-function rowsOf(text) {
-  const rows = [];
-  let cells = [];
-  let length = 0;
-
-  for (const [whole, cell, end] of text.matchAll(/("[^"]*(?:""[^"]*)*"|[^",\n]*)([,\n])/gy)) {
-    length += whole.length;
-    cells.push(cells.length < nameColumns ? asText(cell) : cell);
-    if (end === "\n") {
-      rows.push(cells);
-      cells = [];
-    }
-  }
-
-  if (length !== text.length || cells.length) throw new Failure(502, ["a response was cut short, or is no table"]);
-  return rows;
-}
-
-// converted matches what a spreadsheet would read as a number, a date or a truth value, and wholeNumber those that it would show unchanged.
-// The command line has the same patterns, and a test compares the files of both.
-const month = "(jan(uary)?|feb(ruary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust)?|sep(t|tember)?|oct(ober)?|nov(ember)?|dec(ember)?)";
-const converted = new RegExp(`^(-?\\.?\\d[\\d.,:/e+%-]*|${month}[ ./-]?\\d+|\\d+[ ./-]?${month}|true|false)$`, "i");
-const wholeNumber = /^[1-9]\d{0,10}$/;
-
-// asText puts an apostrophe before a name that a spreadsheet would convert. The cell may be in quotes.
-function asText(cell) {
-  const isQuoted = cell.startsWith('"');
-  const name = isQuoted ? cell.slice(1, -1) : cell;
-  if (name.endsWith("/") || !converted.test(name) || wholeNumber.test(name)) return cell;
-
-  return isQuoted ? `"'${name}"` : `'${name}`;
+async function* pagesOfPast(parameters, options) {
+  for await (const { leases, warning } of past.pages(parameters, options)) yield { lines: leases.map(csv.lineOfLease), warning };
 }
 
 // save hands the file to the browser, and returns its name.
@@ -125,24 +91,22 @@ function reading(self, { rows }) {
     h("div", { class: "dialog-actions" }, button("Cancel", { click: self.close, key: "cancel" })));
 }
 
-function saved(self, { rows, name, warning, parameters, homes }) {
-  const hasNamesakes = (parameters.display_name || parameters.auth) && homes.size > 1;
-  const namesakes = "It has everybody who is called so: the column auth_namespace tells them apart.";
+function saved(self, { rows, name, warning, parameters }) {
+  const which = parameters.existed_at ? "as they existed at that time" : "and none that are gone";
 
   return h("div", { key: "saved" },
     h("p", { class: "big", role: "status", "data-done": true }, `Saved ${plural(rows, "lease")} as `, h("code", null, name)),
-    h("p", { class: "hint" }, "It has those of this namespace and below that the token may search, and none that are gone."),
-    hasNamesakes ? h("p", { class: "hint" }, namesakes) : null,
-    parameters.display_name ? h("p", { class: "hint" }, "It lacks what they hold with child tokens, which have other names.") : null,
+    h("p", { class: "hint" }, `It has those of this namespace and below that the token may search, ${which}.`),
     note(warning),
     closeButton(self, "primary"));
 }
 
-function none(self, { warning }) {
+function none(self, { warning, parameters }) {
+  const gone = parameters.existed_at ? "" : ", and those that are gone are not exported";
   const all = h("a", { href: href("leases", "", { sort: "id" }, self.namespace), on: { click: self.close } }, "List all leases");
 
   return h("div", { key: "none" },
-    h("p", { role: "alert" }, "Nothing was saved: no lease meets these filters, and those that are gone are not exported. ", all),
+    h("p", { role: "alert" }, `Nothing was saved: no lease meets these filters${gone}. `, all),
     note(warning),
     closeButton(self));
 }

@@ -27,7 +27,7 @@ import * as rotations from "./views/rotations.js";
 import * as mine from "./views/mine.js";
 
 const views = { overview, leases, lease, irrevocable, jobs, cluster, engines, quotas, locks, rotations, mine };
-const ofOneNamespace = [jobs, engines, locks, rotations]; // the views that neither cover nor mention the namespaces below
+const ofOneNamespace = [jobs, locks, rotations]; // the views that neither cover nor mention the namespaces below
 const root = document.getElementById("app");
 const patience = 1500; // ms for which the first view of a namespace waits to learn what the token may open
 const loggedOut = "You are logged out. This page has only forgotten the token: it and its leases last until they expire or are revoked.";
@@ -175,7 +175,8 @@ async function countIrrevocable(signal) {
 
   try {
     const answer = await call("GET", "sys/leases/count", { query: { type: "irrevocable", include_child_namespaces: true }, signal });
-    frame?.irrevocable(answer.body?.data?.total_count ?? null);
+    const counted = answer.body?.data;
+    frame?.irrevocable(counted?.total_count ?? null, Boolean(counted?.namespaces_left_out));
   } catch (fault) {
     if (!(fault instanceof Failure)) throw fault;
     if (!fault.away) frame?.irrevocable(null);

@@ -51,6 +51,9 @@ const away = (ms, coming) => relative(coming ? Math.max(ms, now()) : ms);
 
 // endOf shows when a lease of a list ends. One that was revoked has ended before its expiry.
 export function endOf(lease) {
+  // Only a record of the history has a time.
+  if (lease.time) return when(parseTime(lease.end_time ?? lease.time));
+
   const ms = parseTime(lease.expire_time);
   const endedEarly = ["revoking", "irrevocable"].includes(lease.status) && (ms === null || ms > now());
   return endedEarly ? h("span", { class: "quiet" }, "ended") : [when(ms, { coming: lease.status === "active" }), earlierEnd(lease)];
@@ -59,7 +62,8 @@ export function endOf(lease) {
 // earlierEnd goes beside the expiry of a lease that will not reach it.
 export function earlierEnd(lease) {
   const latest = parseTime(lease.max_expire_time);
-  const isEarlier = latest !== null && latest < parseTime(lease.expire_time);
+  const expiry = parseTime(lease.expire_time);
+  const isEarlier = latest !== null && latest < expiry && relative(latest) !== relative(expiry);
   return isEarlier ? h("span", { class: "sub" }, "its token: ", when(latest, { coming: true })) : null;
 }
 
@@ -96,7 +100,7 @@ const statuses = {
   pending: ["pending", "quiet"],
   revoking: ["revoking", "warn"],
   irrevocable: ["irrevocable", "bad"],
-  "may exist": ["irrevocable", "bad"],
+  "possibly existing": ["irrevocable", "bad"],
 };
 
 // badge shows a lease's status by shape, text and colour.

@@ -23,17 +23,16 @@ const upgrading = /feature level/; // what the server says of at_most while some
 //   title, where, shown   its words: the leases are "below" or "with" what is shown
 //   label, want           what has to be typed
 //   criteria              those of the preview
-//   count(self)           returns {found: {total, more}, warning}, for a node or a token without previews
-//   send(most, self)      begins the revocation of at most so many leases, or of all for 0
+//   count(self)           returns {found: {total, more, orphans}, warning}, for a node or a token without previews
+//   send(body, self)      begins the revocation. body has the criteria, with include_orphans and at_most where they apply
 //   hasOlderRoute         send works without a limit also while members of an earlier version cannot keep one
-//   caution               a sentence for the confirmation, about what its numbers do not show
 //   afterwards            a sentence for the result, about what was not covered
 
 // prefix revokes all leases below a prefix, in the namespace that the page shows.
 export function prefix(path) {
   const plain = path.replace(/\/$/, "");
-  const send = (most, { namespace }) => {
-    if (most) return call("PUT", searchPath, { body: { prefix: plain, at_most: most }, namespace });
+  const send = (body, { namespace }) => {
+    if (body.at_most) return call("PUT", searchPath, { body, namespace });
     return call("PUT", `sys/leases/revoke-prefix/${encode(plain)}`, { body: {}, namespace });
   };
 
@@ -47,16 +46,17 @@ export function prefix(path) {
   });
 }
 
-// found revokes all leases that a search finds in a namespace. shown describes its criteria. known is {total, more}: how many leases are
-// known to meet them there.
-export function found(criteria, { namespace, shown, known, caution, afterwards }) {
+// found revokes all leases that a search finds in a namespace. known is {total, more, orphans}: how many leases are known to meet its
+// criteria there, and how many more depend on the holder's orphan tokens.
+export function found(criteria, { namespace, known, afterwards }) {
+  const shown = Object.entries(criteria).map(([name, value]) => `${name}=${value}`).join(" ");
+
   return begin({
     title: "Revoke what was found", where: "with", shown,
     label: "To continue, type this word:", want: "revoke",
     criteria,
     count: async () => ({ found: known }),
-    send: (most, self) => call("PUT", searchPath, { body: { ...criteria, at_most: most || undefined }, namespace: self.namespace }),
-    caution,
+    send: (body, self) => call("PUT", searchPath, { body, namespace: self.namespace }),
     afterwards,
   }, namespace);
 }
@@ -69,6 +69,7 @@ function begin(selection, namespace) {
     selection,
     stage: "checking",
     ahead: null, // the result of lookAhead
+    withOrphans: false, // the user's choice
     form: null,
     retry: null, // after a refused attempt: {notice, shownBefore, whyUnlimited}
     fault: null,
@@ -88,36 +89,40 @@ function enter(self, state, stage, changes = {}) {
   self.redraw();
 }
 
+const criteriaOf = ({ selection, withOrphans }) => ({ ...selection.criteria, include_orphans: withOrphans || undefined });
+
 async function check(self, state, retry = null) {
   enter(self, state, "checking", { ahead: null, form: null, retry });
 
   try {
-    const ahead = await lookAhead(self, state.selection, retry ?? {});
+    const ahead = await lookAhead(self, state, retry ?? {});
     enter(self, state, ahead.total ? "confirming" : "nothing", { ahead });
   } catch (fault) {
     enter(self, state, "failed", { fault });
   }
 }
 
-// lookAhead returns what a revocation would end: {total, more, stats, found, most, reason, warning}. It may end at most so many; with
-// most 0 there is no such limit, and reason says why.
-async function lookAhead(self, selection, { shownBefore, whyUnlimited }) {
+// lookAhead returns what a revocation would end: {total, more, orphans, stats, found, most, reason, warning}. It may end at most so many;
+// with most 0 there is no such limit, and reason says why.
+async function lookAhead(self, state, { shownBefore, whyUnlimited }) {
   const [previewed, counts, may] = await Promise.all([
-    preview.look(selection.criteria, self), selection.count(self), capabilities([searchPath], self.signal, self.namespace),
+    preview.look(criteriaOf(state), self), state.selection.count(self), capabilities([searchPath], self.signal, self.namespace),
   ]);
 
   const stats = counts.found;
   const warning = previewed.warning || (stats?.total ? "" : counts.warning);
   if (!previewed.found) {
-    return { total: stats?.total ?? 0, more: stats?.more, stats, found: null, most: 0, reason: previewed.reason, warning };
+    const orphans = stats?.orphans ?? 0;
+    const total = (stats?.total ?? 0) + (state.withOrphans ? orphans : 0);
+    return { total, more: stats?.more, orphans, stats, found: null, most: 0, reason: previewed.reason, warning };
   }
 
   // Where leases are issued all the time, the number that is shown is outdated at once. So a second attempt has room for some more.
-  const total = previewed.found.leases;
+  const { leases: total, orphan_leases: orphans = 0 } = previewed.found;
   const most = total + (shownBefore ? Math.max(10, 2 * (total - shownBefore)) : 0);
 
   const reason = whyUnlimited || whyNoLimit(most, may);
-  return { total, more: false, stats, found: previewed.found, most: reason ? 0 : most, reason, warning };
+  return { total, more: false, orphans, stats, found: previewed.found, most: reason ? 0 : most, reason, warning };
 }
 
 function whyNoLimit(most, may) {
@@ -139,14 +144,38 @@ function confirming(self, state) {
     ? `If there are more than ${count(ahead.most)} by then, none is revoked.`
     : `Leases that are issued until then end too. ${ahead.reason}`;
 
+  const effect = ahead.total === 1 && !ahead.more
+    ? "It becomes invalid at once. Its credential is"
+    : "They become invalid at once. Their credentials are";
+
   return h("div", { key: "confirm" },
     retry ? h("p", { class: "error", role: "alert" }, retry.notice) : null,
-    h("p", { class: "big" }, h("strong", { "data-count": ahead.total }, number), " ", selected(selection)),
-    selection.caution ? h("p", { class: "warn-text breaks", "data-caution": true }, selection.caution) : null,
-    ahead.found ? preview.draw(ahead.found) : byStatus(ahead.stats),
-    h("p", null, "They become invalid at once. Their credentials are destroyed right after, in the background. This cannot be undone."),
+    ahead.found ? preview.subjects(ahead.found, self.namespace) : null,
+    h("p", { class: "total breaks" }, h("strong", { "data-count": ahead.total }, number), " ", selected(selection)),
+    ahead.found ? preview.details(ahead.found) : byStatus(ahead.stats),
+    h("p", null, `${effect} destroyed right after, in the background. This cannot be undone.`),
     h("p", { class: "hint", "data-most": ahead.most }, limit),
+    orphanChoice(self, state),
     state.form);
+}
+
+// orphanChoice shows the holder's orphan tokens apart. Services live on them, so they end only if the user says so.
+function orphanChoice(self, state) {
+  const { found, orphans } = state.ahead;
+  if (!orphans && !state.withOrphans) return null;
+
+  // Other leases would end then, so the preview and the confirmation begin anew.
+  const change = (event) => {
+    state.withOrphans = event.target.checked;
+    check(self, state);
+  };
+  const fate = state.withOrphans ? "end too, and are counted above." : "stay valid. Services may depend on them.";
+
+  return h("section", { class: "orphans", key: "orphans", "aria-label": "Orphan tokens" },
+    h("p", null, `The holder's orphan tokens ${fate}`),
+    found ? preview.orphans(found) : null,
+    h("label", null, h("input", { type: "checkbox", checked: state.withOrphans, on: { change } }),
+      ` End these too: ${plural(orphans, "lease")}`));
 }
 
 function actionOf({ total, more, most }) {
@@ -167,15 +196,17 @@ const linkOut = (self, view, text, attributes = {}) =>
   h("a", { ...attributes, href: href(view, "", {}, self.namespace), on: { click: self.close } }, text);
 
 // nothing is shown if no living lease would end.
-function nothing(self, { selection, ahead }) {
+function nothing(self, state) {
+  const { selection, ahead } = state;
+  const verdict = ahead.orphans ? ", except those of orphan tokens." : ": nothing is left to revoke here.";
   const { revoking: waiting = 0, irrevocable = 0 } = ahead.stats ?? {};
   const undestroyed = ahead.found?.undestroyed ?? waiting + irrevocable;
   const earlier = h("p", { class: "hint" }, `${plural(undestroyed, "lease")} ended earlier, with credentials still to be destroyed. `,
     irrevocable ? linkOut(self, "irrevocable", "See what is irrevocable") : null);
 
   return h("div", { key: "nothing" },
-    h("p", null, "There are no leases ", selected(selection), " in this namespace: nothing is left to revoke here."),
-    note(ahead.warning),
+    h("p", null, "There are no leases ", selected(selection), ` in this namespace${verdict}`),
+    ahead.orphans ? orphanChoice(self, state) : note(ahead.warning),
     undestroyed ? earlier : null,
     closeButton(self));
 }
@@ -186,7 +217,7 @@ async function send(self, state) {
 
   let answer;
   try {
-    answer = await state.selection.send(state.ahead.most, self);
+    answer = await state.selection.send({ ...criteriaOf(state), at_most: state.ahead.most || undefined }, self);
   } catch (fault) {
     refused(self, state, fault);
     return;
@@ -275,12 +306,13 @@ function done(self, state) {
     closeButton(self, "primary"));
 }
 
-function result({ selection, job, fault }) {
+function result({ selection, job, fault, ahead, withOrphans }) {
   if (job?.failed) return h("p", { class: "big" }, `${plural(job.failed, "lease")} could not be destroyed at the target yet.`);
 
+  const spared = ahead.orphans && !withOrphans ? ", except those of orphan tokens" : "";
   const text = fault
     ? ["The leases ", selected(selection), " are invalid. The job's progress is unavailable: ", sentence(fault)]
-    : ["All leases ", selected(selection), " are revoked in this namespace."];
+    : ["All leases ", selected(selection), ` are revoked in this namespace${spared}.`];
   return h("p", { class: "big", role: "status", "data-done": true }, text);
 }
 

@@ -4,6 +4,7 @@ import { call } from "./api.js";
 import { open } from "./dialogs.js";
 import { h } from "./dom.js";
 import { plural } from "./format.js";
+import { leaseID } from "./leasename.js";
 import { refresh } from "./live.js";
 import { button, sentence } from "./parts.js";
 import * as preview from "./preview.js";
@@ -41,13 +42,15 @@ export function revokeOne(lease, path) {
 function draw(self, lease, { stage, found, fault }, send) {
   const others = Math.max(0, (found?.leases ?? 0) - 1);
   const dependents = () => [
+    preview.subjects(found, self.namespace),
     h("p", { class: "big" }, "It is a token's lease. With it ", others === 1 ? "ends " : "end ",
-      h("strong", { "data-with": others }, plural(others, "other lease")), ":"),
-    preview.draw(found),
+      h("strong", { "data-with": others }, plural(others, "other lease")), "."),
+    preview.details(found),
   ];
 
   return h("div", { key: "one" },
-    h("p", { class: "breaks" }, h("strong", null, who.title(lease)), h("code", { class: "sub quiet id" }, lease.id)),
+    h("p", { class: "breaks" }, h("strong", null, who.title(lease)),
+      lease.username ? h("code", { class: "sub" }, lease.username) : null, h("span", { class: "sub quiet" }, leaseID(lease.id))),
     others ? dependents() : null,
     h("p", null, "It becomes invalid at once. Its credential is destroyed right after, if its target allows that. ",
       "This cannot be undone."),

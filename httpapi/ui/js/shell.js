@@ -2,7 +2,7 @@
 
 import { call } from "./api.js";
 import { h, keep, show } from "./dom.js";
-import { count, duration } from "./format.js";
+import { count, duration, plural } from "./format.js";
 import { link, onLink } from "./live.js";
 import * as namespaces from "./namespaces.js";
 import { button, icon, logo } from "./parts.js";
@@ -23,10 +23,11 @@ const owner = { lease: "leases" }; // the place in the navigation for views that
 //   enter()          shows the namespace to which the page has switched, and forgets what was known of the one before
 //   mark(name)       draws the navigation, with this view as the current one
 //   hide(names)      leaves views out of it; offered() returns the names of the others
-//   irrevocable(n)   shows the number of irrevocable leases
+//   irrevocable(n, isPartial)
+//                    shows the number of irrevocable leases, and whether it leaves out namespaces
 //   remove()         ends its updates
 export function make(root, { logout }) {
-  const state = { at: "overview", irrevocable: null, drill: false, places };
+  const state = { at: "overview", irrevocable: null, isPartial: false, drill: false, places };
   const main = keep(h("main", { id: "main", tabindex: -1 }));
   const top = h("div", { class: "side-top" });
   const nav = h("ul", { class: "nav" });
@@ -55,7 +56,7 @@ export function make(root, { logout }) {
   return {
     main,
     enter() {
-      Object.assign(state, { irrevocable: null, places });
+      Object.assign(state, { irrevocable: null, isPartial: false, places });
       show(top, brand(), switcher());
       show(nav);
       document.getElementById("toasts").replaceChildren();
@@ -75,9 +76,9 @@ export function make(root, { logout }) {
       state.places = places.filter(([name]) => !closed.includes(name));
     },
     offered: () => state.places.map(([name]) => name),
-    irrevocable(n) {
-      if (n === state.irrevocable) return;
-      state.irrevocable = n;
+    irrevocable(n, isPartial = false) {
+      if (n === state.irrevocable && isPartial === state.isPartial) return;
+      Object.assign(state, { irrevocable: n, isPartial });
       paintNav();
     },
     remove() {
@@ -100,11 +101,18 @@ const brand = () => h("a", { class: "brand", href: href(""), key: "brand" },
 
 function navItem([name, title], state) {
   const isCurrent = (owner[state.at] ?? state.at) === name;
-  const n = name === "irrevocable" ? state.irrevocable : null;
-  const badge = n ? h("span", { class: "nav-count num", "aria-label": `${count(n)} leases` }, count(n)) : null;
+  const badge = name === "irrevocable" ? irrevocableBadge(state) : null;
 
   return h("li", { key: name },
     h("a", { href: href(name), "aria-current": isCurrent ? "page" : null }, icon(name), h("span", null, title), badge));
+}
+
+// irrevocableBadge shows a count that leaves out namespaces as a lower bound. Even a 0 is shown then, or it would read as an all-clear.
+function irrevocableBadge({ irrevocable: n, isPartial }) {
+  if (!isPartial) return n ? h("span", { class: "nav-count num", "aria-label": plural(n, "lease") }, count(n)) : null;
+
+  const label = `${n ? `at least ${plural(n, "lease")}` : "unknown"}: this token may not count some namespaces`;
+  return h("span", { class: `nav-count num ${n ? "" : "unknown"}`, "aria-label": label, "data-tip": label }, n ? `${count(n)}+` : "?");
 }
 
 const words = { live: "Live", waiting: "Loading", paused: "Paused", lost: "Reconnecting", leaderless: "No leader" };

@@ -10,13 +10,23 @@ const rewrites = [
   [/, and a path within that namespace/, ""],
   [/"leasehold lease search -namespace=(\S+) -status=ended"/g, "the ended leases of $1"],
   [/"leasehold lease search" finds the leases that still exist, .*? such as lh-0a1b2c3d-([,;] )?/, ""], // the page searches both
-  [/which -auth does not cover here/, "which the filter Who does not cover here"],
+  [/which -auth does not cover here/, "which the filter Login does not cover here"],
+  [/as in -auth=/, "as in "],
+  [/: a preview lists them, and -include-orphans ends them/, ""],
 ];
 
 // inPlainWords returns notes of the server as the page shows them.
 export function inPlainWords(text) {
   const rewritten = rewrites.reduce((result, [pattern, words]) => result.replace(pattern, words), text);
   return rewritten.replace(/[,;] $/, "");
+}
+
+// targetError returns the error of an attempt to destroy a credential. It loses the mark of the last quick attempt, and the name of the
+// step that has failed becomes a sentence: here, a login is that of a person.
+export function targetError(text) {
+  return text.replace(/^out of retries: /, "")
+    .replace("end the login: it is disabled", "the database user is disabled")
+    .replace("end the login: ", "the database user could not be removed: ");
 }
 
 // otherNamespace returns where a note in plain words says that a name belongs, and how it is written there: {namespace, name}. It returns

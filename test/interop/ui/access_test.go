@@ -129,7 +129,7 @@ func TestAccessibilityTree(t *testing.T) {
 
 	p.goTo("lease/" + id)
 	p.sees("Facts")
-	check("a lease", append(frame, "region Life", "image Issued *", "region Facts", "region Change", "textbox Renew for from now",
+	check("a lease", append(frame, "region Life", "image Issued *", "region Facts", "region Change", "textbox Renew for (counted from now)",
 		"button Renew", "group Common times", "button Revoke …", "heading root: one at access")...)
 
 	p.goTo("irrevocable")

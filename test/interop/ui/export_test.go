@@ -19,6 +19,17 @@ func (p *tab) keepFiles() {
 	})()`)
 }
 
+// savedFile returns the last of those files.
+func (p *tab) savedFile() string {
+	p.t.Helper()
+	const read = `files.at(-1).arrayBuffer().then((bytes) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes))`
+	saved, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](read, chromedp.EvalAwaitPromise))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return saved
+}
+
 // changeTables answers each request for a table with a function of the first page's response, and the number of the request.
 func (p *tab) changeTables(change string) {
 	js[bool](p, `(() => {
@@ -54,11 +65,7 @@ func TestExportSavesTheFileOfTheCommandLine(t *testing.T) {
 	p.press("main", "Export")
 	p.sees("Saved 10,007 leases as leases-audited-")
 
-	saved, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](
-		`files[0].arrayBuffer().then((bytes) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes))`, chromedp.EvalAwaitPromise))
-	if err != nil {
-		t.Fatal(err)
-	}
+	saved := p.savedFile()
 	written, stderr, code := cluster.CLI("lease", "search", "-namespace=audited", "-all-namespaces", "-format=csv")
 	if code != 0 {
 		t.Fatalf("the command has ended with %d, %s and %.1000s, want 0", code, stderr, written)

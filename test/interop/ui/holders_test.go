@@ -4,7 +4,6 @@ package ui
 
 import (
 	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
 )
@@ -30,22 +29,9 @@ func TestANameOffersEveryLoginOfAPerson(t *testing.T) {
 
 	// The end of one login is no all-clear for the other.
 	ask(t, 204, "PUT", "twice/sys/leases/revoke-prefix/auth/userpass", `{"sync":true}`)
-	p.goTo("leases?namespace=twice&auth=userpass/kim&home=twice")
+	p.goTo("leases?namespace=twice&auth=twice/auth/userpass/kim")
 
 	p.sees("They are not logged in now", "If they also log in by another method")
-}
-
-// createToken has a token create another in a namespace.
-func createToken(t *testing.T, parent, namespace string, flags ...string) string {
-	t.Helper()
-	create := exec.Command(cluster.Bin, append([]string{"token", "create", "-namespace=" + namespace, "-field=token"}, flags...)...)
-	create.Env = append(cluster.Env(), "VAULT_TOKEN="+parent)
-
-	token, err := create.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return strings.TrimSpace(string(token))
 }
 
 // Tokens share their names, and the login of their ancestor.
@@ -76,9 +62,7 @@ func TestTheLinkOfATokenCoversThatTokenAlone(t *testing.T) {
 		p.press("main", "Find or revoke all that this token holds")
 		p.sees("with the token itself")
 		p.press(".holdings", "Revoke in tokens …")
-		p.typeInto("dialog input", "revoke")
-		p.press("dialog", "Revoke 2 leases")
-		p.until("the result", `document.querySelector("dialog [data-done]")`)
+		p.confirm("Revoke 2 leases")
 
 		if lives(t, "tokens", sought) {
 			t.Errorf("a token %s: its lease lives", c.what)
@@ -102,23 +86,37 @@ func TestNoLinkLeadsToTheRevocationOfTheRootToken(t *testing.T) {
 	if js[bool](p, `Boolean(document.querySelector("table.found td a"))`) {
 		t.Errorf("the root token has a link:\n%s", p.shown())
 	}
+
+	p.goTo("overview?namespace=byroot")
+	p.until("the root token without a link", `document.querySelector('[data-most="root"]:not(:has(a))')`)
 }
 
-func TestADialogSaysThatItEndsTheLeasesOfTwoNamesakes(t *testing.T) {
+func TestEachNamesakeHasARevocationOfTheirOwn(t *testing.T) {
 	team(t, "pair")
 	team(t, "pair/shop")
 	team(t, "pair/shop/eu", "db")
+	ids := make(map[string]string)
 	for _, home := range []string{"pair/", "pair/shop/"} {
 		ask(t, 204, "POST", home+"sys/auth/userpass", `{"type":"userpass"}`)
-		issueAs(t, logInByPassword(t, home, "bob", issuesAnywhere), "pair/shop/eu/db/app", "1h")
+		ids[home] = issueAs(t, logInByPassword(t, home, "bob", issuesAnywhere), "pair/shop/eu/db/app", "1h")
 	}
 
 	p := newTab(t, cluster.Nodes[2])
 	p.logIn(cluster.Token)
-	p.goTo("leases?namespace=pair&display_name=userpass-bob")
-	p.press(".holdings", "Revoke in pair/shop/eu …")
 
-	p.until("the caution", `document.querySelector("dialog [data-caution]")?.textContent.includes("These are of 2 holders")`)
+	// Both are guests here.
+	p.goTo("leases?namespace=pair/shop/eu&display_name=userpass-bob")
+	p.sees("This name has 2 logins", "userpass-bob logs in at pair:", "userpass-bob logs in at pair/shop:")
+	p.press(".holdings", "Revoke in pair/shop/eu …")
+	p.previews("Who", "userpass-bob (userpass at pair) 1")
+	p.confirm("Revoke 1 lease")
+
+	if lives(t, "pair/shop/eu", ids["pair/"]) {
+		t.Error("the person's lease lives")
+	}
+	if !lives(t, "pair/shop/eu", ids["pair/shop/"]) {
+		t.Error("the namesake's lease was revoked")
+	}
 }
 
 func TestADialogDoesNotPromiseToSpareATokenOfTheSameName(t *testing.T) {
@@ -134,7 +132,7 @@ func TestADialogDoesNotPromiseToSpareATokenOfTheSameName(t *testing.T) {
 	p.goTo("leases?namespace=nightly&display_name=token-job")
 	p.press(".holdings", "Revoke in nightly/pay …")
 
-	p.until("the caution", `document.querySelector("dialog [data-caution]")?.textContent.includes("These are of 2 holders")`)
+	p.previews("Who", "token-job (created in nightly/pay) 2\ntoken-job (created in nightly) 1")
 }
 
 func TestTheOverviewLeadsToALoginOfANamespaceAbove(t *testing.T) {
@@ -147,14 +145,11 @@ func TestTheOverviewLeadsToALoginOfANamespaceAbove(t *testing.T) {
 	p.logIn(cluster.Token)
 	p.goTo("overview?namespace=guest/shop")
 	p.isIn("guest/shop")
-	p.press(".most", "userpass/eve")
-	p.sees("eve: db/app", "1 lease that a login holds below its own namespace")
-	if shown := p.shown(); strings.Contains(shown, "Revoke") {
-		t.Errorf("the team offers a revocation that would end nothing:\n%s", shown)
-	}
+	p.press(".most", "userpass-eve")
+	p.sees("eve: db/app", "This ends their leases in guest/shop, but not the login")
 
 	p.press("table.found td:has(a)", "userpass-eve")
-	p.sees("userpass/eve logs in at guest.", "eve: a login at userpass", "Revoke in guest …")
+	p.sees("userpass-eve logs in at guest:", "eve: a login at userpass", "Revoke in guest …")
 }
 
 func TestThePageOfALoginHasItsChildTokensAndNoNamesake(t *testing.T) {
@@ -163,7 +158,7 @@ func TestThePageOfALoginHasItsChildTokensAndNoNamesake(t *testing.T) {
 	for _, home := range []string{"whole/", "whole/shop/"} {
 		ask(t, 204, "POST", home+"sys/auth/userpass", `{"type":"userpass"}`)
 	}
-	issueAs(t, logInByPassword(t, "whole/shop/", "ida", issuesAnywhere), "whole/shop/db/app", "30m")
+	ofNamesake := issueAs(t, logInByPassword(t, "whole/shop/", "ida", issuesAnywhere), "whole/shop/db/app", "30m")
 	person := logInByPassword(t, "whole/", "ida", issuesAnywhere)
 	own := issueAs(t, person, "whole/shop/db/app", "30m")
 	ofChild := issueAs(t, createToken(t, person, "whole", "-display-name=terraform"), "whole/shop/db/app", "30m")
@@ -172,24 +167,29 @@ func TestThePageOfALoginHasItsChildTokensAndNoNamesake(t *testing.T) {
 	p.logIn(cluster.Token)
 	p.goTo("lease/" + own + "?namespace=whole/shop")
 	p.press("main", "Find or revoke all that this person holds")
-	p.sees("userpass/ida logs in at whole.", own, ofChild)
+	p.sees("userpass-ida logs in at whole:", own, ofChild)
 
 	p.press("main", "Export")
 	p.sees("Saved 4 leases")
 	p.press("dialog", "Close")
 
-	// A revocation by these filters would end only the namesake's lease.
-	p.goTo("leases?namespace=whole&auth=userpass/ida&home=whole&mount=db")
-	p.sees("This is a part of what one holder has.", own, ofChild)
-	if shown := p.shown(); strings.Contains(shown, "Revoke") {
-		t.Errorf("a revocation is offered for a part:\n%s", shown)
+	// Further filters narrow the revocation to their matches.
+	p.goTo("leases?namespace=whole&display_name=userpass-ida&auth=whole/auth/userpass&prefix=db")
+	p.sees("This ends their leases in whole/shop, but not the login", own, ofChild)
+	p.press(".holdings", "Revoke in whole/shop …")
+	p.confirm("Revoke 2 leases")
+
+	if lives(t, "whole/shop", own) || lives(t, "whole/shop", ofChild) {
+		t.Error("a lease of the person lives")
+	}
+	if !lives(t, "whole/shop", ofNamesake) {
+		t.Error("the namesake's lease was revoked")
 	}
 
-	// A display name is one more filter, and its removal leads back to the holder.
-	p.goTo("leases?namespace=whole&auth=userpass/ida&home=whole&display_name=userpass-ida")
-	p.sees("This is a part of what one holder has.")
-	p.press(".chips", "Display name userpass-ida")
-	p.sees("userpass/ida logs in at whole.", ofChild)
+	// The removal of the filter leads back to the holder, who is still logged in.
+	p.press("dialog", "Close")
+	p.press(".chips", "Prefix db")
+	p.sees("userpass-ida logs in at whole: 2 active")
 }
 
 func TestASearchByLoginOffersNoRevocationThatWouldEndNothing(t *testing.T) {
@@ -207,7 +207,7 @@ func TestASearchByLoginOffersNoRevocationThatWouldEndNothing(t *testing.T) {
 	p := newTab(t, cluster.Nodes[2])
 	p.logIn(cluster.Token)
 	p.goTo("leases?namespace=roam&auth=userpass/uma")
-	p.sees("Also found: 2 leases that a login holds below its own namespace.")
+	p.sees("userpass/uma logs in at roam: 3 active", "userpass/uma logs in at roam/bank: 2 active")
 
 	const buttons = `[...document.querySelectorAll("[data-holding]")].map((row) => row.dataset.holding).join()`
 	if offered := js[string](p, buttons); offered != "roam,roam/bank" {
@@ -215,9 +215,7 @@ func TestASearchByLoginOffersNoRevocationThatWouldEndNothing(t *testing.T) {
 	}
 
 	p.press(".holdings", "Revoke in roam/bank …")
-	p.typeInto("dialog input", "revoke")
-	p.press("dialog", "Revoke 2 leases")
-	p.until("the result", `document.querySelector("dialog [data-done]")`)
+	p.confirm("Revoke 2 leases")
 
 	if !lives(t, "roam/bank", ofGuest) {
 		t.Error("the lease of the login above was revoked")
@@ -236,14 +234,13 @@ func TestThePageOfALoginGivesNoAllClearWhileItsSeparatedTokenLivesInATeam(t *tes
 
 	p := newTab(t, cluster.Nodes[0])
 	p.logIn(cluster.Token)
-	p.goTo("leases?namespace=apart&auth=userpass/ned&home=apart")
-	p.sees("a token that they have created still holds leases below")
+	p.goTo("leases?namespace=apart&display_name=userpass-ned&auth=apart/auth/userpass")
+	p.sees("2 active, 2 of them with orphan tokens", "with the orphan token-job")
 
-	p.press("table.found td:has(a)", "token-job")
-	p.press(".holdings", "Revoke in apart/shop …")
-	p.typeInto("dialog input", "revoke")
-	p.press("dialog", "Revoke 2 leases")
-	p.until("the result", `document.querySelector("dialog [data-done]")`)
+	p.press(".holdings", "Revoke in apart …")
+	p.sees("except those of orphan tokens", "token-job in shop")
+	p.includeOrphans("2 leases")
+	p.confirm("Revoke 2 leases")
 
 	if lives(t, "apart/shop", id) {
 		t.Error("the lease of the separated token lives")

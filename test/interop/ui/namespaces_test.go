@@ -54,7 +54,7 @@ func TestEmptyResultsLeadToTheOtherNamespaceWithoutACommand(t *testing.T) {
 	p.sees("Facts", "root: db/app")
 
 	p.goTo("leases")
-	p.press("main", "Include the namespaces below")
+	p.press("main", "List them all")
 	p.sees(id)
 }
 

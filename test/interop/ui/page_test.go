@@ -186,7 +186,9 @@ func TestIrrevocable(t *testing.T) {
 	p.logIn(cluster.Token)
 	p.sees("3 leases could not be revoked.")
 	p.press("main", "Look at them")
-	p.sees("3 leases at hooks/", `role "…" is owned by somebody`, ids[0]) // one group, although each error has another name in it
+	p.sees("3 leases at hooks/", `role "…" is owned by somebody`) // one group, although each error has another name in it
+	lookup, _ := ask(t, 200, "PUT", "sys/leases/lookup", fmt.Sprintf(`{"lease_id":%q}`, ids[0]))["data"].(map[string]any)
+	p.sees(fmt.Sprint("root: ci at hooks\n", lookup["username"]))
 
 	p.press(".group .rows", "Give up …")
 	p.sees("stays alive at the target")

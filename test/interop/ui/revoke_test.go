@@ -32,7 +32,7 @@ func TestPreview(t *testing.T) {
 	p.goTo("leases/ahead")
 	p.press("main", "Revoke all …")
 	p.until("the count", `document.querySelector("dialog [data-count]")?.textContent === "2 leases"`)
-	for name, want := range map[string]string{"Engines": "ahead/ 2", "Roles": "ci 2", "Who": "token 2", "Examples": id} {
+	for name, want := range map[string]string{"Who": "root 2", "What": "ci at ahead/ 2", "Examples": id} {
 		got := js[string](p, fmt.Sprintf(`document.querySelector('dialog [data-preview=%q] dd').innerText`, name))
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: %q, want %q", name, got, want)

@@ -54,6 +54,7 @@ func TestScreenshots(t *testing.T) {
 	shootHealthy(p, dir)
 	shootNodeDown(p, dir)
 	shootDeveloper(t, dir)
+	shootPeople(t, p, dir)
 
 	revoked(t)
 	failing(t)
@@ -67,17 +68,10 @@ func shootHealthy(p *tab, dir string) {
 	p.until("a healthy cluster", `!document.querySelector(".notice, .banner, .bad-text")`)
 	shoot(p, dir, "overview", "light")
 	shoot(p, dir, "overview", "dark")
-	p.show(leasesScene)
-	shoot(p, dir, "leases", "light")
 	p.show(locksScene)
 	shoot(p, dir, "locks", "light")
 	p.show(rotationsScene)
 	shoot(p, dir, "rotations", "light")
-	p.goTo("leases/database")
-	p.press("main", "Revoke all …")
-	p.until("the confirmation", `document.querySelector("dialog .typed")`)
-	shoot(p, dir, "revoke-prefix", "light")
-	p.press("dialog", "Cancel")
 }
 
 // shootDeveloper shows the first page of somebody who may use two roles, and has taken a login.
@@ -100,6 +94,21 @@ func shootDeveloper(t *testing.T, dir string) {
 	p.until("the lease", `document.querySelector("[data-lease]")`)
 	shoot(p, dir, "mine", "light")
 	ask(t, 204, "DELETE", "sys/mounts/postgresql", "")
+}
+
+// shootPeople shows the database users of two teams, who had them at a time, and the revocation of a person.
+func shootPeople(t *testing.T, p *tab, dir string) {
+	team(t, "shop")
+	team(t, "billing")
+	busiest := fillPeople(t)
+
+	p.show(usersScene)
+	shoot(p, dir, "leases", "light")
+	p.show(pastScene(busiest))
+	shoot(p, dir, "past", "light")
+	p.showRevocation()
+	shoot(p, dir, "revoke-person", "light")
+	p.press("dialog", "Cancel")
 }
 
 // shootNodeDown kills a follower other than the first node, which serves the page, and starts it again afterwards.
@@ -158,7 +167,9 @@ func shoot(p *tab, dir, name, theme string) {
 	p.t.Helper()
 	choose(p, theme)
 	p.run(chromedp.EmulateViewport(wide, high), chromedp.Sleep(250*time.Millisecond))
-	if long := js[int64](p, "document.documentElement.scrollHeight"); long > high {
+
+	const height = `Math.max(document.documentElement.scrollHeight, (document.querySelector("dialog")?.scrollHeight ?? 0) + 96)`
+	if long := js[int64](p, height); long > high {
 		p.run(chromedp.EmulateViewport(wide, min(long, tallest)), chromedp.Sleep(250*time.Millisecond))
 	}
 	write(p, filepath.Join(dir, name+"-"+theme+".png"))

@@ -20,7 +20,7 @@ func (p *tab) search(text string) {
 	p.typeInto("#search", text+kb.Enter)
 }
 
-func TestAPersonIsFoundByTheirShortNameAndRevokedInEachNamespace(t *testing.T) {
+func TestAPersonIsFoundByTheirShortNameAndRevokedWhereTheyLogIn(t *testing.T) {
 	team(t, "staff")
 	team(t, "staff/shop", "orders")
 	team(t, "staff/bank", "ledger")
@@ -39,7 +39,7 @@ func TestAPersonIsFoundByTheirShortNameAndRevokedInEachNamespace(t *testing.T) {
 	p.search("Sam")
 	p.sees("Read as a person: userpass-sam", "sam: orders/readonly", "sam: a login at userpass", "may be different people")
 	const offered = `[...document.querySelectorAll("[data-holding]")].map((row) => row.dataset.holding).join()`
-	p.until("a revocation for each namespace", offered+` === "staff,staff/bank,staff/shop"`)
+	p.until("a revocation for each login", offered+` === "staff,staff/bank"`)
 
 	p.press(".holdings", "Revoke in staff …")
 	p.sees("Namespace staff", "shop/orders/")
@@ -74,7 +74,7 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 
 	p.goTo("lease/" + ofLocal + "?namespace=alike/shop")
 	p.press("main", "Find or revoke all that this person holds")
-	p.sees("userpass/alex logs in at alike/shop.", ofLocal)
+	p.sees("userpass-alex logs in at alike/shop", ofLocal)
 	if shown := p.shown(); strings.Contains(shown, ofGuest) {
 		t.Errorf("the namesake's lease is listed:\n%s", shown)
 	}
@@ -82,9 +82,7 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 		t.Errorf("%d revocations are offered, want that of the lease's login", n)
 	}
 	p.press(".holdings", "Revoke in alike/shop …")
-	p.typeInto("dialog input", "revoke")
-	p.press("dialog", "Revoke 2 leases")
-	p.until("the result", `document.querySelector("dialog [data-done]")`)
+	p.confirm("Revoke 2 leases")
 
 	if lives(t, "alike/shop", ofLocal) {
 		t.Error("the person's lease lives")
@@ -105,11 +103,11 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 	p.goTo("lease/" + ofLocal + "?namespace=alike/shop")
 	p.sees("logged in at alike/shop")
 	p.press("main", "Find or revoke all that this person holds")
-	p.sees("userpass/alex logs in at alike/shop.", "They are not logged in now")
+	p.sees("userpass-alex logs in at alike/shop.", "They are not logged in now")
 
-	// From within the team, the other login cannot be seen, and the page says so.
+	// From within the team, the other login cannot be ended, and the page says so.
 	p.goTo("leases?namespace=alike/shop&display_name=userpass-alex")
-	p.sees("No login with this name was found here.", "Search from root")
+	p.sees("userpass-alex logs in at alike:", "but not the login", "Search from root")
 
 	// Another page closes a dialog, also in the same namespace.
 	p.press(".holdings", "Revoke in alike/shop …")
@@ -136,11 +134,9 @@ func TestALeaseThatIsGoneLeadsToThePersonsNewLogin(t *testing.T) {
 	p.expect("status of 400") // the lookup of a lease that is gone
 	p.goTo("lease/" + gone + "?namespace=again/shop")
 	p.press("main", "Find or revoke all that this person holds")
-	p.sees("userpass/kim logs in at again.")
+	p.sees("userpass-kim logs in at again:")
 	p.press(".holdings", "Revoke in again …")
-	p.typeInto("dialog input", "revoke")
-	p.press("dialog", "Revoke 2 leases")
-	p.until("the result", `document.querySelector("dialog [data-done]")`)
+	p.confirm("Revoke 2 leases")
 
 	if lives(t, "again/shop", ofPerson) {
 		t.Error("the person's lease lives")
@@ -150,7 +146,6 @@ func TestALeaseThatIsGoneLeadsToThePersonsNewLogin(t *testing.T) {
 	}
 }
 
-// A search by name misses what a person has taken with a token of their own making, so the page must not judge by that search.
 func TestAPersonsPageGivesNoAllClearForACredentialOfTheirChildToken(t *testing.T) {
 	team(t, "lent")
 	ask(t, 204, "POST", "lent/sys/auth/userpass", `{"type":"userpass"}`)
@@ -165,8 +160,8 @@ func TestAPersonsPageGivesNoAllClearForACredentialOfTheirChildToken(t *testing.T
 
 	p := newTab(t, cluster.Nodes[1])
 	p.logIn(cluster.Token)
-	p.goTo("leases?namespace=lent&auth=userpass/bo&home=lent")
-	p.sees("userpass/bo logs in at lent.")
+	p.goTo("leases?namespace=lent&auth=lent/auth/userpass/bo")
+	p.sees("userpass/bo logs in at lent:")
 	offered := js[string](p, `[...document.querySelectorAll("[data-holding]")].map((row) => row.dataset.holding).join()`)
 	if offered != "lent" {
 		t.Errorf("a revocation is offered in %q, want it only in lent", offered)
@@ -177,19 +172,19 @@ func TestAPersonsPageGivesNoAllClearForACredentialOfTheirChildToken(t *testing.T
 	ask(t, 202, "PUT", "lent/sys/leases/revoke-prefix/auth/userpass", `{"sync":false}`)
 	harness.Eventually(t, "an irrevocable lease", func() bool { return irrevocables(t) > before })
 
-	p.goTo("leases?namespace=lent&display_name=userpass-bo&home=lent&method=userpass")
+	p.goTo("leases?namespace=lent&display_name=userpass-bo&auth=lent/auth/userpass")
 	p.sees("Credentials that may be theirs have ended, but may work until they are destroyed.")
 
 	// Giving up removes the lease, and leaves the credential.
 	ask(t, 204, "PUT", "lent/sys/leases/revoke-force/vpn", "")
 	p.expect("status of 400") // the lookup of a lease that is gone
 	p.search(id)
-	p.sees("may exist")
+	p.sees("possibly existing")
 	p.openLease(id)
 	p.sees("This lease was given up", "may still work")
 }
 
-func TestRevokingAPersonEndsAChildTokenThatHasLostItsParent(t *testing.T) {
+func TestRevokingAPersonEndsAChildTokenThatHasLostItsParentOnRequest(t *testing.T) {
 	const everywhere = `path "*" { capabilities = ["create", "update"] }`
 	team(t, "orphaned", "db")
 	ask(t, 204, "POST", "orphaned/sys/auth/userpass", `{"type":"userpass"}`)
@@ -203,9 +198,8 @@ func TestRevokingAPersonEndsAChildTokenThatHasLostItsParent(t *testing.T) {
 	p.goTo("lease/" + own + "?namespace=orphaned")
 	p.press("main", "Find or revoke all that this person holds")
 	p.press(".holdings", "Revoke in orphaned …")
-	p.typeInto("dialog input", "revoke")
-	p.press("dialog", "Revoke 4 leases")
-	p.until("the result", `document.querySelector("dialog [data-done]")`)
+	p.includeOrphans("4 leases")
+	p.confirm("Revoke 4 leases")
 
 	if lives(t, "orphaned", ofChild) {
 		t.Error("the lease of the child token lives")
@@ -322,5 +316,5 @@ func TestASearchAtAnOlderNodeSaysThatItCoversOneNamespace(t *testing.T) {
 		send(String(to).replace("include_child_namespaces=true", "include_child_namespaces=false"), how))(fetch), true)`)
 	p.goTo("leases?namespace=older&display_name=root")
 
-	p.sees(id, "This node runs an earlier version, so the namespaces below this one are not included.", "Revoke in older …")
+	p.sees(id, "This node runs an earlier version, so the namespaces below this one are not included.", "Revoke all found …")
 }

@@ -204,6 +204,29 @@ func (p *tab) openLease(id string) {
 	js[bool](p, link+".click() ?? true")
 }
 
+// previews waits until a row of the dialog's preview has exactly this text.
+func (p *tab) previews(name, text string) {
+	p.t.Helper()
+	p.until(fmt.Sprintf("%s: %q", name, text), fmt.Sprintf(`document.querySelector('[data-preview=%q] dd')?.innerText === %q`, name, text))
+}
+
+// includeOrphans ticks that choice of the dialog, and waits for the number of leases that would end then.
+func (p *tab) includeOrphans(total string) {
+	p.t.Helper()
+	p.until("an unticked choice", `document.querySelector(".orphans input:not(:checked)")`)
+	js[bool](p, `document.querySelector(".orphans input").click() ?? true`)
+	p.until(total, fmt.Sprintf(`document.querySelector(".orphans :checked") &&
+		document.querySelector("[data-count]").textContent === %q`, total))
+}
+
+// confirm answers the last question of the revocation of a search with its button, and waits for the result.
+func (p *tab) confirm(button string) {
+	p.t.Helper()
+	p.typeInto("dialog .typed input", "revoke")
+	p.press("dialog", button)
+	p.until("the result", `document.querySelector("dialog [data-done]")`)
+}
+
 // unfoldFilters shows the fields that narrow the leases besides the search box.
 func (p *tab) unfoldFilters() {
 	p.t.Helper()

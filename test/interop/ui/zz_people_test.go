@@ -191,7 +191,7 @@ func findUser(p *tab, user, status, person string) {
 func findPerson(p *tab, typed, name string) {
 	p.goTo("leases?auth=oidc&display_name=" + typed)
 	p.press("[data-nearest]", name)
-	p.sees("postgresql/creds/readonly/", "oidc/staff")
+	p.sees("carol: readonly at postgresql", "v-oidc-car")
 	p.goTo("leases/postgresql?auth=oidc")
 	p.until("both people", `document.querySelector(".found")?.innerText.includes("dave")`)
 	if strings.Contains(p.shown(), "Revoke all found") {
@@ -200,7 +200,7 @@ func findPerson(p *tab, typed, name string) {
 	p.press(".found", name)
 	p.sees("auth/oidc/oidc/callback/")
 	p.press("main", "Revoke in root …")
-	p.until("the person in the preview", fmt.Sprintf(`document.querySelector('[data-preview="Display names"]')?.innerText.includes(%q)`, name))
+	p.until("the person in the preview", fmt.Sprintf(`document.querySelector('[data-preview="Who"]')?.innerText.includes(%q)`, name))
 	p.typeInto("dialog input", kb.Escape)
 }
 

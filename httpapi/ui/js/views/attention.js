@@ -8,8 +8,9 @@ import * as namespaces from "../namespaces.js";
 import { downFor, icon } from "../parts.js";
 import { href } from "../routes.js";
 import { current } from "../session.js";
-import * as who from "../who.js";
+import { targetError } from "../wording.js";
 import { engines, stuck, waiting } from "./engines.js";
+import { userName } from "./quotas.js";
 
 const named = 3; // entries of a notice
 const quotasPath = "sys/quotas/usage";
@@ -138,7 +139,7 @@ function target(m, here) {
     h("strong", null, "The target of ", h("span", { class: "mono" }, m.path), where, " ", downFor(m.target_down), ". "),
     n ? waiters : null,
     m.target?.down_connections ? `${m.target.down_connections.join(", ")}: ` : null,
-    m.target_down.error ? h("span", { class: "mono" }, m.target_down.error) : null);
+    m.target_down.error ? h("span", { class: "mono" }, targetError(m.target_down.error)) : null);
 }
 
 // irrevocableAddress returns the page that shows all the irrevocable leases of these counts.
@@ -152,7 +153,8 @@ function alarm(stats, here) {
 
   return notice("alarm", "Irrevocable leases", "irrevocable",
     h("p", { class: "breaks" }, h("strong", null, `${plural(stats.irrevocable, "lease")} could not be revoked. `),
-      "Their credentials may still work at the target.", places(irrevocableIn(stats, here), here, irrevocableAt)),
+      `${stats.irrevocable === 1 ? "Its credential" : "Their credentials"} may still work at the target.`,
+      places(irrevocableIn(stats, here), here, irrevocableAt)),
     h("a", { class: "button", href: irrevocableAddress(stats, here) }, "Look at them"));
 }
 
@@ -171,7 +173,7 @@ function fullQuotas(quotas, here) {
 }
 
 function quota(q) {
-  const largest = who.name((q.logins ?? q.users)[0]);
+  const largest = userName((q.logins ?? q.users)[0]);
 
   return h("li", { class: "breaks", key: q.name, "data-full": q.name },
     h("strong", null, "The quota ", h("span", { class: "mono" }, q.name), " is full: new leases are refused. "),

@@ -1,17 +1,18 @@
 // The filters of a search. They are in the address, so that a search can be bookmarked, shared, and left with a step back.
 
+import { ask } from "../dialogs.js";
 import { h } from "../dom.js";
 import { isDuration } from "../format.js";
 import { redraw } from "../live.js";
-import * as namespaces from "../namespaces.js";
 import { button, icon } from "../parts.js";
 import { go, href } from "../routes.js";
+import * as who from "../who.js";
 
 // The criteria of sys/leases/search: name, what people call it, an example. Times are in the address as they were typed, so that
 // "within 1h" means the same tomorrow.
 const criteria = [
-  ["auth", "Who", "approle/ci, or a whole method: approle"],
-  ["display_name", "Display name", "oidc-ann@example.com"],
+  ["display_name", "Holder", "oidc-ann@example.com, or the name of a token"],
+  ["auth", "Login", "approle/ci, or a whole method: approle"],
   ["role", "Role", "app"],
   ["username", "Database user", "v-oidc-ann-readonly-lh-0a1b2c3d-sRYM, also cut short"],
   ["prefix", "Prefix", "database/creds/app"],
@@ -24,11 +25,12 @@ const criteria = [
   ["expires_after", "Ends after", "1d, or a time"],
   ["issued_after", "Issued in the last", "1h, or a time"],
   ["issued_before", "Issued longer ago than", "1d, or a time"],
+  ["existed_at", "Existed at", "2027-01-05 14:00, or so long ago: 2h"],
 ];
 const words = new Map(criteria.map(([name, word]) => [name, word]));
 
 // A duration counts from now, ahead or back.
-const directions = { expires_before: "+", expires_after: "+", issued_after: "-", issued_before: "-" };
+const directions = { expires_before: "+", expires_after: "+", issued_after: "-", issued_before: "-", existed_at: "-" };
 
 const given = (query) => criteria.map(([name]) => name).filter((name) => query[name]);
 
@@ -45,28 +47,14 @@ export function parameters({ rest, query }) {
   return all;
 }
 
-const onlyCriterion = (place) => Object.keys(parameters(place)).join();
+// isOfHolders reports whether a search is for all that has a display name or a login, and nothing narrows it.
+export const isOfHolders = (place) => ["display_name", "auth", "display_name,auth"].includes(Object.keys(parameters(place)).join());
 
-// isOfName reports whether a search is for all that has a display name, so that the logins with that name are among its matches.
-export const isOfName = (place) => onlyCriterion(place) === "display_name";
+// isOfOneHolder reports whether such a search also names the namespace of the login, as the link of a lease's holder does.
+export const isOfOneHolder = (place) => isOfHolders(place) && who.parseLogin(place.query.auth).home !== null;
 
-// isOfHolders reports whether a search is for all that has a display name or a login. Each namespace can have somebody else with either.
-export const isOfHolders = (place) => isOfName(place) || onlyCriterion(place) === "auth";
-
-// isOfOneHolder reports whether such a search has come from the link of a lease's holder. That also has the namespace of the login, as
-// "home", and beside a display name the path of its auth method, as "method".
-export const isOfOneHolder = (place) => Boolean(place.query.home) && isOfHolders(place);
-
-// ofHolder returns the criteria that end all that one holder has. A login also covers tokens that have been separated from their parent.
-export const ofHolder = ({ auth, display_name, method }) => (auth ? { auth } : { display_name, auth: method });
-
-export const unknownHome = "?"; // no namespace can have this name
-
-// isOfNamesake returns a test for the auth_namespace of a match: whether it shows that the match is not of the holder that a place names.
-export function isOfNamesake({ query: { home } }) {
-  if (!home || home === unknownHome) return () => false;
-  return (authNamespace) => Boolean(authNamespace) && namespaces.parse(authNamespace) !== namespaces.parse(home);
-}
+// atHome returns the criteria of such a search for a request in that namespace.
+export const atHome = ({ display_name, auth }) => ({ ...(display_name && { display_name }), auth: who.parseLogin(auth).path });
 
 // canRevoke reports whether a revocation can be limited to just what a search finds. It takes no times, status or user's name.
 export function canRevoke(query) {
@@ -76,10 +64,27 @@ export function canRevoke(query) {
 
 // changed returns the address of a search with other values, from its first page.
 export function changed(place, changes) {
-  // Where one holder logs in says nothing about another. Any other filter only narrows what the holder has.
-  const naming = place.query.method ? "display_name" : "auth";
-  const home = naming in changes ? "" : place.query.home;
-  return href("leases", changes.prefix ? "" : place.rest, { ...place.query, after: "", filter: "", home, ...changes });
+  return href("leases", changes.prefix ? "" : place.rest, { ...place.query, after: "", filter: "", ...changes });
+}
+
+// withZone returns a time that was typed without a zone as that of the browser, so that its address means the same to a colleague. It
+// leaves other texts, and days that do not exist, to the server.
+function withZone(text) {
+  const [, day, clock] = /^\d{4}-\d\d-(\d\d)[ T](\d\d:\d\d(?::\d\d)?)$/.exec(text) ?? [];
+  const time = new Date(text.replace(" ", "T"));
+  return clock && time.getDate() === Number(day) ? time.toISOString().replace(".000", "") : text;
+}
+
+// pastButton asks the auditor's question about what the other filters select.
+export function pastButton(place) {
+  const click = () => ask("Who had access at that time?", {
+    text: "This lists the credentials that existed then, also those that are gone since. The other filters still apply.",
+    fields: [{ name: "at", label: "Time", hint: "in your time zone, or so long ago: 2h", placeholder: "2027-01-05 14:00", mono: true }],
+    action: "List them",
+    send: ({ at }) => go(changed(place, { existed_at: withZone(at) || "now", sort: "" })),
+  });
+
+  return button("Who had access …", { key: "past", click });
 }
 
 let chosen = criteria[0][0];
@@ -93,7 +98,7 @@ export function form(place) {
     if (!value) return;
 
     input.value = "";
-    go(changed(place, { [chosen]: value, q: "" }));
+    go(changed(place, { [chosen]: directions[chosen] ? withZone(value) : value, q: "" }));
   };
   const change = (event) => {
     chosen = event.target.value;

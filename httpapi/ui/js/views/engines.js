@@ -1,58 +1,90 @@
-// Engines: each mount with the state of its target, its rates, and what waits to be destroyed there. Here they are frozen,
-// thawed, slowed down and tried again.
+// Engines: each mount here and in the namespaces below, with the state of its target, its rates, and what waits to be destroyed there.
+// Here they are frozen, thawed, slowed down and tried again.
 
 import { call, capabilities, data, encode } from "../api.js";
+import { ask } from "../dialogs.js";
 import { h } from "../dom.js";
 import { count, isDuration, parseTime, perSecond, plural } from "../format.js";
-import { ask } from "../dialogs.js";
+import { filterField } from "../lists.js";
+import { refresh } from "../live.js";
+import * as namespaces from "../namespaces.js";
+import { note } from "../notes.js";
 import { body, button, commandLine, downFor, empty, head, icon, lacks, sentence, toast, when, why } from "../parts.js";
 import * as rates from "../rates.js";
-import { refresh } from "../live.js";
 import { href } from "../routes.js";
+import { targetError } from "../wording.js";
 
 const most = 200; // engines that are shown
+const few = 8; // engines that need no filter
 
 export const title = () => "Engines";
 
 const retryPath = "sys/leases/retry";
-const path = (mount, verb) => `sys/mounts/${mount.path.replace(/\/$/, "")}/${verb}`;
 
-export const needs = () => [retryPath];
+// path returns where an engine is changed, within its namespace.
+const path = (m, verb) => (verb === "retry" ? retryPath : `sys/mounts/${m.path.replace(/\/$/, "")}/${verb}`);
 
 export async function load(place, signal) {
-  const stats = await data("GET", "sys/leases/stats", { query: { limit: 1, mounts: true }, signal });
-  const all = engines(stats).sort(byTrouble), mounts = all.slice(0, most);
-  for (const m of mounts) rates.note(stats.node, m.counters, m.path);
-  const may = await capabilities(mounts.flatMap((m) => ["freeze", "thaw", "tune"].map((verb) => path(m, verb))), signal);
-  return { mounts: stats.mounts ? mounts : null, more: all.length - mounts.length, changes: may };
+  const stats = await data("GET", "sys/leases/stats", { query: { limit: 1, mounts: true, include_child_namespaces: true }, signal });
+  const all = engines(stats).map((m) => located(m, place.namespace));
+
+  const sought = (place.query.filter ?? "").toLowerCase();
+  const matching = all.filter((m) => m.name.toLowerCase().includes(sought)).sort(byTrouble);
+  const mounts = matching.slice(0, most);
+  for (const m of mounts) rates.note(stats.node, m.counters, m.name);
+
+  // One request asks for the permissions in all namespaces.
+  const paths = mounts.flatMap((m) => [m.frozen ? "thaw" : "freeze", "tune", "retry"].map((verb) => m.prefix + path(m, verb)));
+  const changes = await capabilities([...new Set(paths)], signal);
+
+  const isPartial = Boolean(stats.namespaces_left_out);
+  return { mounts: stats.mounts ? mounts : null, total: all.length, more: matching.length - mounts.length, changes, isPartial };
+}
+
+// located adds to a mount its namespace, what paths there begin with as seen from here, and its name as seen from here.
+function located(m, here) {
+  const namespace = namespaces.parse(m.namespace ?? here);
+  const prefix = namespaces.prefixFrom(here, namespace);
+  return { ...m, namespace, prefix, name: prefix + m.path };
 }
 
 // engines returns the mounts of an answer of sys/leases/stats, without auth methods and the system's own.
 export const engines = (stats) => (stats.mounts ?? []).filter((m) => !m.path.startsWith("auth/") && m.type !== "system");
 
-// Engines that need somebody come first, the others follow by name.
+// Engines that need somebody come first, the others follow by name: those of this namespace, then the teams'.
 const trouble = (m) => (m.target_down ? 3 : m.frozen ? 2 : m.irrevocable || m.target?.last_call?.result === "failed" ? 1 : 0);
-const byTrouble = (a, b) => trouble(b) - trouble(a) || (a.path < b.path ? -1 : 1);
+const byTrouble = (a, b) => trouble(b) - trouble(a) || Boolean(a.prefix) - Boolean(b.prefix) || (a.name < b.name ? -1 : 1);
 
 // waiting is the number of leases whose credentials are still to be destroyed.
 export const waiting = (m) => m.revoking + m.irrevocable;
 
 // waitingAt is the address of the list of those leases.
-export const waitingAt = (m) => href("leases", "", { mount: m.path, status: "ended" });
+const waitingAt = (m) => href("leases", "", { mount: m.path, status: "ended" }, m.namespace);
 
 // stuck reports whether leases of an engine wait for a target that is down or frozen.
 export const stuck = (m) => Boolean(m.target_down || m.frozen) && m.revoking > 0;
 
-export const draw = (view) => [
-  head("Engines", "The engines that issue credentials, and the state of their targets"),
-  body(view, content, { needs: "Engines are shown to tokens with read and sudo on sys/leases/stats." }),
+export const draw = (view, place) => [
+  head("Engines", "The engines that issue credentials here and in the namespaces below, and the state of their targets"),
+  body(view, (found) => content(found, place), { needs: "Engines are shown to tokens with read and sudo on sys/leases/stats." }),
 ];
 
-function content({ mounts, more, may, changes }) {
-  if (!mounts) return empty("This node does not know", "It runs an earlier version, which does not report the state of its engines. Open the web UI of another node.");
-  if (!mounts.length) return empty("No engines yet", "An engine creates the credentials that are leased.", h("pre", null, h("code", null, commandLine("secrets enable", "database"))));
-  return h("div", { class: "stack tight", key: "content" }, mounts.map((m) => engine(m, may, changes)),
-    more ? h("p", { class: "hint" }, `and ${plural(more, "more engine")} without trouble`) : null);
+function content({ mounts, total, more, changes, isPartial }, place) {
+  if (!mounts) return empty("This node does not know", "It runs an earlier version. Open the web UI of another node.");
+
+  return h("div", { class: "stack tight", key: "content" },
+    isPartial ? note("this token may not see the engines of some namespaces below") : null,
+    total > few || place.query.filter ? filterField(place, `Filter ${count(total)} engines`) : null,
+    mounts.length ? mounts.map((m) => engine(m, changes)) : none(total, isPartial),
+    more ? h("p", { class: "hint" }, `and ${plural(more, "more engine")}: use the filter to find one`) : null);
+}
+
+function none(total, isPartial) {
+  if (total) return empty("No match", "No engine or namespace has that in its name.");
+  if (isPartial) return empty("No engines where this token may look", "");
+
+  const command = h("pre", null, h("code", null, commandLine("secrets enable", "database")));
+  return empty("No engines yet", "An engine creates the credentials that are leased.", command);
 }
 
 const byResult = {
@@ -75,24 +107,38 @@ function lastCall(m) {
   if (!last) return null;
   return h("p", { class: "hint", "data-last-call": last.result }, `Last call: ${last.kind}${last.connection ? ` at ${last.connection}` : ""}, ${last.result} `,
     when(parseTime(last.time), { alone: true }),
-    last.error && !m.target_down ? [": ", h("span", { class: "mono breaks" }, last.error)] : ".");
+    last.error && !m.target_down ? [": ", h("span", { class: "mono breaks" }, targetError(last.error))] : ".");
 }
 
-function engine(m, may, changes) {
+function engine(m, changes) {
   const [word, tone, picture] = engineStatus(m);
+  const name = h("h2", null,
+    h("a", { class: "mono", href: href("leases", m.path.replace(/\/$/, ""), {}, m.namespace) }, m.name), " ",
+    h("span", { class: "quiet" }, m.type), " ",
+    h("span", { class: `badge ${tone}` }, icon(picture), word));
+  const limit = `At most ${plural(m.revoke_rate, "revocation starts", "revocations start")} per second.`;
+
+  return h("section", { class: "panel engine", key: m.name, "data-engine": m.name, "aria-label": m.name },
+    h("header", { class: "group-head" }, h("div", null, name, down(m), lastCall(m), frozen(m)), actions(m, changes)),
+    figures(m),
+    m.revoke_rate ? h("p", { class: "hint", "data-figure": "limit" }, limit) : null);
+}
+
+function figures(m) {
+  const figure = (name, value, kind = "") => h("div", { key: name },
+    h("dt", null, name), h("dd", { class: `num ${kind}`, "data-figure": name }, value));
+  const rate = (name) => rates.of(name, m.name).rate;
+
   const waits = waiting(m);
-  const figure = (name, value, kind = "") => h("div", { key: name }, h("dt", null, name), h("dd", { class: `num ${kind}`, "data-figure": name }, value));
-  const rate = (name) => perSecond(rates.of(name, m.path).rate);
-  return h("section", { class: "panel engine", key: m.path, "data-engine": m.path, "aria-label": m.path },
-    h("header", { class: "group-head" },
-      h("div", null, h("h2", null, h("a", { class: "mono", href: href("leases", m.path.replace(/\/$/, "")) }, m.path), " ", h("span", { class: "quiet" }, m.type), " ",
-        h("span", { class: `badge ${tone}` }, icon(picture), word)), down(m), lastCall(m), frozen(m)),
-      actions(m, may, changes)),
-    h("dl", { class: "facts inline" }, figure("Active", count(m.active)),
-      figure("Waiting", waits ? h("a", { href: waitingAt(m), "aria-label": `${plural(waits, "lease")} to be destroyed` }, count(waits)) : "0", m.irrevocable || m.target_down && waits ? "bad-text" : ""),
-      figure("Issued / s", rate("issued")), figure("Ended / s", perSecond(sum(rates.of("revoked", m.path).rate, rates.of("expired", m.path).rate))),
-      figure("Failed / s", rate("failed"))),
-    m.revoke_rate ? h("p", { class: "hint", "data-figure": "limit" }, `At most ${plural(m.revoke_rate, "revocation")} ${m.revoke_rate === 1 ? "starts" : "start"} per second.`) : null);
+  const waiters = waits ? h("a", { href: waitingAt(m), "aria-label": `${plural(waits, "lease")} to be destroyed` }, count(waits)) : "0";
+  const isStuck = m.irrevocable || (m.target_down && waits);
+
+  return h("dl", { class: "facts inline" },
+    figure("Active", count(m.active)),
+    figure("Waiting", waiters, isStuck ? "bad-text" : ""),
+    figure("Issued / s", perSecond(rate("issued"))),
+    figure("Ended / s", perSecond(sum(rate("revoked"), rate("expired")))),
+    figure("Failed / s", perSecond(rate("failed"))));
 }
 
 const sum = (a, b) => (a === null || b === null ? null : a + b);
@@ -101,7 +147,7 @@ function down(m) {
   if (!m.target_down) return null;
   const connections = m.target?.down_connections ? ` (${m.target.down_connections.join(", ")})` : "";
   return h("p", { class: "said" }, `The target${connections} `, downFor(m.target_down), ": ",
-    h("span", { class: "mono breaks" }, m.target_down.error || "no error was reported"));
+    h("span", { class: "mono breaks" }, targetError(m.target_down.error ?? "") || "no error was reported"));
 }
 
 function frozen(m) {
@@ -111,16 +157,25 @@ function frozen(m) {
     until ? ["It thaws automatically ", when(until, { alone: true, coming: true }), "."] : "It stays frozen until somebody thaws it.");
 }
 
-function actions(m, may, changes) {
-  const lack = (verb, ...needs) => (changes(path(m, verb), ...needs) ? "" : lacks(path(m, verb), ...needs));
-  const freeze = lack(m.frozen ? "thaw" : "freeze", "update", "sudo"), tune = lack("tune", "update");
-  const again = may(retryPath, "update", "sudo") ? "" : lacks(retryPath, "update", "sudo");
-  return h("div", { class: "actions-said" }, h("div", { class: "actions" },
-    waiting(m) ? button("Try again", { kind: "small", key: "retry", picture: "revoking", reason: again, click: () => retry(m) }) : null,
-    button("Rate …", { kind: "small", key: "rate", reason: tune, click: () => setRate(m) }),
-    m.frozen ? button("Thaw", { kind: "small primary", key: "thaw", reason: freeze, click: () => thaw(m) })
-      : button("Freeze …", { kind: "small", key: "freeze", reason: freeze, click: () => stop(m) })), why(freeze, tune, waiting(m) ? again : ""));
+function actions(m, changes) {
+  const lack = (verb, ...needs) => (changes(m.prefix + path(m, verb), ...needs) ? "" : lacks(m.prefix + path(m, verb), ...needs));
+  const freeze = lack(m.frozen ? "thaw" : "freeze", "update", "sudo");
+  const tune = lack("tune", "update");
+  const again = waiting(m) ? lack("retry", "update", "sudo") : "";
+
+  const freezeButton = m.frozen
+    ? button("Thaw", { kind: "small primary", key: "thaw", reason: freeze, click: () => thaw(m) })
+    : button("Freeze …", { kind: "small", key: "freeze", reason: freeze, click: () => stop(m) });
+
+  return h("div", { class: "actions-said" },
+    h("div", { class: "actions" },
+      waiting(m) ? button("Try again", { kind: "small", key: "retry", picture: "revoking", reason: again, click: () => retry(m) }) : null,
+      button("Rate …", { kind: "small", key: "rate", reason: tune, click: () => setRate(m) }),
+      freezeButton),
+    why(freeze, tune, again));
 }
+
+const change = (m, verb, parameters) => call("PUT", encode(path(m, verb)), { body: parameters, namespace: m.namespace });
 
 async function act(said, send) {
   try {
@@ -132,23 +187,28 @@ async function act(said, send) {
   refresh();
 }
 
-const retry = (m) => act((found) => `${plural(found?.data?.lease_count ?? 0, "lease")} of ${m.path} tried again now.`, () => call("PUT", retryPath, { body: { mount: m.path } }));
+function retry(m) {
+  const said = (found) => `${plural(found?.data?.lease_count ?? 0, "lease")} of ${m.name} tried again now.`;
+  return act(said, () => change(m, "retry", { mount: m.path }));
+}
 
-const thaw = (m) => act(() => `${m.path} is thawed.`, () => call("PUT", encode(path(m, "thaw")), { body: {} }));
+const thaw = (m) => act(() => `${m.name} is thawed.`, () => change(m, "thaw", {}));
 
 const stop = (m) => ask(`Freeze ${m.path}`, {
+  namespace: m.namespace,
   text: "None of this engine's credentials is destroyed until it is thawed. Leases still end for their holders.",
   fields: [
     { name: "reason", label: "Reason", hint: "shown with the engine", most: 240 },
     { name: "duration", label: "For", hint: "empty: until somebody thaws it", placeholder: "1h", mono: true, check: (text) => (!text || isDuration(text) ? "" : "Write a duration: 600, 30m, 1h30m, 1d.") },
   ],
   action: "Freeze",
-  send: ({ reason, duration }) => call("PUT", encode(path(m, "freeze")), { body: { reason, duration: duration.replace(/\s+/g, "") || undefined } }),
+  send: ({ reason, duration }) => change(m, "freeze", { reason, duration: duration.replace(/\s+/g, "") || undefined }),
 });
 
 const setRate = (m) => ask(`Revocations of ${m.path}`, {
+  namespace: m.namespace,
   text: "How many revocations may start per second. A low rate protects a target that is just coming back.",
   fields: [{ name: "rate", label: "Per second", hint: "empty: no limit", value: m.revoke_rate ? String(m.revoke_rate) : "", mono: true, check: (text) => (/^\d*$/.test(text) ? "" : "Write a whole number.") }],
   action: "Set",
-  send: ({ rate }) => call("PUT", encode(path(m, "tune")), { body: { revoke_rate: Number(rate) } }),
+  send: ({ rate }) => change(m, "tune", { revoke_rate: Number(rate) }),
 });

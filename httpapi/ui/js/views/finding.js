@@ -2,11 +2,13 @@
 
 import { capabilities, dataAndWarning, Failure } from "../api.js";
 import * as namespaces from "../namespaces.js";
+import * as past from "../past.js";
 import * as preview from "../preview.js";
 import { searchPath } from "../revoke.js";
 import { current } from "../session.js";
 import * as who from "../who.js";
 import * as criteria from "./criteria.js";
+import { offersFor } from "./offers.js";
 
 export const page = 50; // rows per page
 
@@ -14,11 +16,17 @@ const patience = 700; // ms for a search that no index serves, which the server 
 const calm = 10_000; // ms for which the result of a costly search is shown before it is repeated
 const counted = 10_000; // matches that are counted by namespace, and names that are compared with that of a person
 const suggested = 10;
+const shownOfPast = 500; // rows; such a list has no pages, since it is joined from two
 const statsPath = "sys/leases/stats";
 const onlyThisNamespace = "this node runs an earlier version, so the namespaces below this one are not included";
 const noSuchMethod = "no such auth method is here or below, and none above has leases there";
 
+// A search returns the user's name only on request, and the end of a lease's token only with all usual fields.
+const fields = "id,mount,role,status,issue_time,expire_time,ttl,renewable,renewals,last_renewal,requester,labels,cause,attempts," +
+  "next_attempt,revoke_error,namespace,username";
+
 let kept = null; // {of, address, at, found}
+let keptPast = null; // {place, found}
 
 // forget makes the next search ask the node again, after a change made by this page.
 export function forget() {
@@ -32,9 +40,12 @@ export function forget() {
 //   warning    what was not covered
 //   similar    if a person was sought in vain: {names, isWhole, meant}
 //   logins     if a typed text was sought in vain: the logins that it may stand for
-//   holdings   if the result can be revoked: see countByNamespace
-//   remains    if the search is for one person whose login is within reach: the preview of their revocation
+//   holdings   if the result can be revoked: see countMatches
+//   remains    if the search is for one holder and has found nothing alive: the preview of their revocation
+//   existedAt  if the search is for a time in the past: that time. isCut then says whether there are more leases than rows
 export async function find(place, signal) {
+  if (place.query.existed_at) return findPast(place, signal);
+
   const key = { of: current(), address: location.hash };
   if (kept?.of === key.of && kept.address === key.address && Date.now() - kept.at < calm) return kept.found;
 
@@ -47,43 +58,60 @@ export async function find(place, signal) {
 
   // Most leases are gone by the time at which somebody asks whose they were.
   if (parameters.username || (isEmpty && place.query.prefix)) {
-    const past = await history(place, parameters, signal);
-    found.rows = [...found.rows, ...past.rows];
+    const gone = await history(place, parameters, signal);
+    found.rows = [...found.rows, ...gone.rows];
 
     // The search that has found nothing has advice that is needless if the other has found something.
-    found.warning = living.rows.length && !past.isDenied ? living.warning : past.warning;
+    found.warning = living.rows.length && !gone.isDenied ? living.warning : gone.warning;
   }
 
-  if (isEmpty && parameters.display_name && !place.query.home) found.similar = await similarNames(place, parameters, signal);
+  if (isEmpty && parameters.display_name && !criteria.isOfOneHolder(place)) found.similar = await similarNames(place, parameters, signal);
   if (isEmpty && place.query.q && !found.rows.length) found.logins = await loginsNamed(place.query.q, signal);
-  if (living.rows.length && criteria.canRevoke(place.query)) found.holdings = await countByNamespace(place, living, parameters, signal);
-  if (criteria.isOfOneHolder(place)) found.remains = await previewOfHolder(place, signal);
+  if (living.rows.length && criteria.canRevoke(place.query)) found.holdings = await countMatches(place, living, parameters, signal);
+
+  const hasLiving = found.holdings?.offers.some((offer) => offer.living) || found.next || place.query.after;
+  if (criteria.isOfOneHolder(place) && !hasLiving) found.remains = await previewOfHolder(place, signal);
 
   const wasCostly = living.pieces > 1 || parameters.username || found.similar || found.logins.length || (found.holdings && found.next);
   kept = wasCostly ? { ...key, at: Date.now(), found } : null;
   return found;
 }
 
-// previewOfHolder returns what the server knows to be left of a person. Unlike a search by name, that includes what the tokens have taken
-// that the person has created. It returns null if the login is not at or below the namespace of the page.
-function previewOfHolder({ query, namespace }, signal) {
-  const home = namespaces.parse(query.home);
-  if (query.home === criteria.unknownHome || !namespaces.within(home, namespace)) return null;
+// findPast is find for a time in the past. It asks once for each visit, so that a time such as "2h" does not move on.
+async function findPast(place, signal) {
+  if (keptPast?.place === place) return keptPast.found;
 
-  return preview.look(criteria.ofHolder(query), { namespace: home, signal });
+  const found = { rows: [], next: "", warning: "", logins: [], existedAt: "", isCut: false };
+  for await (const { leases, at, warning } of past.pages({ ...criteria.parameters(place), sort: place.query.sort }, { signal })) {
+    found.rows.push(...leasesOf({ leases }, {}, place));
+    Object.assign(found, { existedAt: at, warning: found.warning || warning, isCut: found.rows.length > shownOfPast });
+    if (found.isCut) break;
+  }
+
+  found.rows = found.rows.slice(0, shownOfPast);
+  keptPast = { place, found };
+  return found;
 }
 
-// leasesOf returns the leases of a response, each with its namespace, and without those of a holder's namesakes. An older node would return
-// those of all users for the name of one.
+// previewOfHolder returns what the server knows to be left of a holder. It returns null if their login is above the namespace of the page.
+function previewOfHolder({ query, namespace }, signal) {
+  const { home } = who.parseLogin(query.auth);
+  if (!namespaces.within(home, namespace)) return null;
+
+  // The auth method may have been disabled.
+  return preview.look(criteria.atHome(query), { namespace: home, signal }).catch((fault) => {
+    if (fault.status !== 400) throw fault;
+    return null;
+  });
+}
+
+// leasesOf returns the leases of a response, each with its namespace. An older node would return those of all users for the name of one.
 function leasesOf(found, query, place) {
   if (query.username && !found?.username) {
     throw new Failure(400, ["this node cannot search by a user's name, because it runs an earlier version"]);
   }
 
-  const isOfNamesake = criteria.isOfNamesake(place);
-  return (found?.leases ?? [])
-    .filter((lease) => !isOfNamesake(lease.requester?.auth_namespace))
-    .map((lease) => ({ ...lease, namespace: namespaces.parse(lease.namespace ?? place.namespace) }));
+  return (found?.leases ?? []).map((lease) => ({ ...lease, namespace: namespaces.parse(lease.namespace ?? place.namespace) }));
 }
 
 // warningIn returns what a response does not cover. An older node answers for its own namespace, and does not always say so.
@@ -91,7 +119,7 @@ const warningIn = ({ found, warning }) => (found && !found.include_child_namespa
 
 // search returns a page of the leases that exist: {rows, next, warning, pieces}, or null if the node has no such route.
 async function search(place, parameters, signal) {
-  const query = { ...parameters, sort: place.query.sort, after: place.query.after, include_child_namespaces: true };
+  const query = { ...parameters, fields, sort: place.query.sort, after: place.query.after, include_child_namespaces: true };
   const result = { rows: [], next: "", warning: "", pieces: 0 };
   const begin = performance.now();
 
@@ -132,13 +160,7 @@ async function history(place, { prefix, mount, role, auth, display_name, accesso
     return { rows: [], warning, isDenied: true };
   }
 
-  const rows = records.map((record) => ({
-    ...record,
-    id: record.lease_id,
-    status: record.type === "forgotten" ? "may exist" : "gone",
-    expire_time: record.end_time ?? record.time,
-  }));
-  return { rows, warning: warningIn(piece), isDenied: false };
+  return { rows: records.map(past.leaseOf), warning: warningIn(piece), isDenied: false };
 }
 
 // similarNames returns the display names with leases that contain a sought one, or else those that resemble it: {names, isWhole,
@@ -192,67 +214,25 @@ async function onlyNameOf(person, names, signal) {
 
   const query = { display_name: candidates[0], limit: 1, include_child_namespaces: true };
   const { found } = await dataAndWarning("GET", "sys/leases/search", { query, signal });
-  const holder = who.holder(found?.leases[0]?.requester);
+  const holder = who.shortName(who.holderOf(found?.leases[0]?.requester));
   return [candidates[0].toLowerCase(), ...spellings(holder)].includes(person) ? candidates[0] : "";
 }
 
-// countByNamespace returns where the matches of a search are: {list, beyond, isWhole, may}. The list is that of holdingsOf. beyond are
-// the living matches that no revocation with these criteria would end. may reports whether the token may revoke in a namespace.
-async function countByNamespace(place, living, parameters, signal) {
+// countMatches returns how the matches of a search can be revoked: {offers, isWhole, may}. isWhole means that all were counted. may reports
+// whether the token may revoke in a namespace.
+async function countMatches(place, living, parameters, signal) {
   let { rows, next } = living;
 
   // One page tells only of the first namespaces, and some orders leave out the leases that have ended.
   if (next || place.query.after || place.query.sort) {
-    const fields = living.warning === onlyThisNamespace ? "status,mount,auth" : "namespace,status,mount,auth,auth_role,auth_namespace";
-    const query = { ...parameters, fields, limit: counted, include_child_namespaces: true };
+    const query = { ...parameters, fields: "namespace,status,mount,requester", limit: counted, include_child_namespaces: true };
     const { found } = await dataAndWarning("GET", "sys/leases/search", { query, signal });
     rows = leasesOf(found, query, place);
     next = found?.next;
   }
 
-  // A search finds a login's leases in the namespaces below its own too, but a revocation by login matches only those in its own.
-  const isBeyond = (lease) => Boolean(parameters.auth) && isOfLoginAbove(lease);
-  const list = holdingsOf(rows.filter((lease) => !isBeyond(lease)), living.rows.filter((lease) => !isBeyond(lease)));
-  const beyond = rows.filter((lease) => isBeyond(lease) && !hasEnded(lease));
-
+  const offers = offersFor(rows, living.rows, place);
   const pathIn = (namespace) => namespaces.prefixFrom(place.namespace, namespace) + searchPath;
-  const may = await capabilities(list.map(({ namespace }) => pathIn(namespace)), signal);
-  return { list, beyond, isWhole: !next, may: (namespace) => may(pathIn(namespace), "update", "sudo") };
-}
-
-const hasEnded = (lease) => ["revoking", "irrevocable"].includes(lease.status);
-
-// isOfLoginAbove reports whether a lease was taken with a login in another namespace. A token without a role comes from no login.
-const isOfLoginAbove = ({ requester, namespace }) => Boolean(requester?.auth_role) && ![null, namespace].includes(who.home(requester));
-
-// isLogin reports whether a lease is that of a valid token, whether a login or another token has created it.
-const isLogin = (lease) => !hasEnded(lease) && Boolean(lease.requester && lease.mount?.startsWith("auth/"));
-
-// holdingsOf counts leases by namespace. The namespaces of shown are listed even if the count has stopped before them. Each has:
-//
-//   living, ended      its leases
-//   method             the auth method of a login there, if any
-//   guests, unplaced   those of the living whose login is elsewhere, and those that do not say where it is
-//   homes              the namespaces in which the holders have logged in
-function holdingsOf(rows, shown) {
-  const paths = [...new Set([...rows, ...shown].map((lease) => lease.namespace))].sort();
-  const none = (namespace) => ({ namespace, living: 0, ended: 0, method: "", guests: 0, unplaced: 0, homes: new Set() });
-  const byNamespace = new Map(paths.map((namespace) => [namespace, none(namespace)]));
-
-  for (const lease of rows) {
-    const holding = byNamespace.get(lease.namespace);
-    const home = who.home(lease.requester);
-    if (home !== null) holding.homes.add(home);
-
-    if (hasEnded(lease)) {
-      holding.ended++;
-      continue;
-    }
-
-    holding.living++;
-    if (home !== null && home !== lease.namespace) holding.guests++;
-    else if (isLogin(lease)) holding.method ||= who.login(lease.requester.auth ?? lease.mount);
-    else if (home === null) holding.unplaced++;
-  }
-  return [...byNamespace.values()];
+  const may = await capabilities([...new Set(offers.map(({ namespace }) => pathIn(namespace)))], signal);
+  return { offers, isWhole: !next, may: (namespace) => may(pathIn(namespace), "update", "sudo") };
 }

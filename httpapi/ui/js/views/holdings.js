@@ -1,11 +1,7 @@
-// The offer to revoke what a search has found. A revocation acts in one namespace, so there is one for each that has matches.
-//
-// A name does not identify a person: each namespace can have its own "userpass-alex". So the link of a lease's holder also names the
-// namespace of the login, as "home", and then only that is offered. If the lease does not say it, the page does not guess, and offers none.
-// Nor does it with further filters, which would spare the login, and could match a namesake.
+// The offers to revoke what a search has found: see offers.js.
 
 import { h } from "../dom.js";
-import { count, plural } from "../format.js";
+import { count } from "../format.js";
 import { refresh } from "../live.js";
 import * as namespaces from "../namespaces.js";
 import { button, lacks } from "../parts.js";
@@ -16,26 +12,22 @@ import * as criteria from "./criteria.js";
 import { forget } from "./finding.js";
 
 const newLogin = "This does not stop a new login: for that, remove the account where it logs in.";
-const otherLogins = "If they also log in by another method, or in another namespace, search for their name and revoke that too.";
-const onlyAsAWhole = "This is a part of what one holder has. To revoke all of it, remove the other filters.";
-const whatRemains = "Close this to see whether anything of theirs may still work.";
 
 let unfoldedAt = ""; // the address of the search whose offer for everybody is unfolded
 
 export function draw({ rows, holdings, remains }, place) {
-  if (criteria.isOfOneHolder(place)) return ofOneHolder(holdings, remains, place);
-  if (place.query.home) return h("p", { class: "hint" }, onlyAsAWhole);
+  if (remains) return afterTheEnd(remains, rows, place);
   if (!holdings) return null;
-  if (!holdings.list.length) return ofLoginsAbove(holdings);
 
-  const isOnlyHere = holdings.isWhole && !holdings.beyond.length && holdings.list.every(({ namespace }) => namespace === place.namespace);
-  const hasGuests = criteria.isOfName(place) && holdings.list.some((holding) => holding.guests || !holding.method);
-  const offer = isOnlyHere && !hasGuests && !hasNamesakes(holdings, place) ? here(holdings, place) : byNamespace(holdings, place);
+  const [first, second] = holdings.offers;
+  const isOnlyHere = holdings.isWhole && !second && first.namespace === place.namespace && !first.isAll && !first.isGuest;
+  const offer = isOnlyHere ? here(first, holdings) : list(holdings, place);
 
   // Whoever looks for one person must not meet the button that ends everybody's access first.
-  const requesters = new Set(rows.map((lease) => who.inFull(lease.requester)));
-  const isOfAnybody = !place.query.display_name && (requesters.size > 1 || rows.some((lease) => who.person(lease.requester)));
-  if (!isOfAnybody) return offer;
+  const holders = rows.map((lease) => who.holderOf(lease.requester));
+  const sharesRole = (holder) => holder.auth_role && !who.sharesName(holder) && !who.name(holder).endsWith(`-${holder.auth_role}`);
+  const isOfAnybody = new Set(holders.map(who.name)).size > 1 || holders.some(sharesRole);
+  if (place.query.display_name || place.query.accessor || !isOfAnybody) return offer;
 
   const toggle = (event) => {
     unfoldedAt = event.target.open ? location.hash : "";
@@ -45,162 +37,87 @@ export function draw({ rows, holdings, remains }, place) {
     h("summary", null, "Revoke for everybody who matches"), offer);
 }
 
-const lackIn = (namespace, holdings) => (holdings.may(namespace) ? "" : lacks(revoke.searchPath, "update", "sudo"));
+const section = (label, ...content) => h("section", { class: "panel holdings", key: "holdings", "aria-label": label }, content);
 
-function here(holdings, place) {
-  const reason = lackIn(place.namespace, holdings);
-  const click = () => begin(holdings.list[0], holdings, place);
+const lackOf = (offer, holdings) => (holdings.may(offer.namespace) ? "" : lacks(revoke.searchPath, "update", "sudo"));
+
+function here(offer, holdings) {
+  const reason = lackOf(offer, holdings);
 
   return h("div", { class: "summary", key: "ending" },
     h("p", { class: "hint" }, reason || "Everything that meets these filters can be revoked together."),
-    button("Revoke all found …", { kind: "danger", key: "revoke", reason, click }));
+    button("Revoke all found …", { kind: "danger", key: "revoke", reason, click: () => begin(offer, holdings) }));
 }
 
-// ofOneHolder offers to revoke the person whose lease was followed here. Whether anything of theirs is left, only the server says.
-function ofOneHolder(holdings, remains, place) {
-  const section = (...content) => h("section", { class: "panel holdings", key: "holdings", "aria-label": "This person" }, content);
-  const verdict = (lead, rest) => h("p", null, h("strong", null, lead), ` ${rest}`);
-
-  if (place.query.home === criteria.unknownHome) {
-    return section(verdict("It was not recorded where this person has logged in.",
-      "Leases with this name may be somebody else's, so no revocation by name is offered."));
-  }
-
-  const home = namespaces.parse(place.query.home);
-  const where = `${place.query.auth ?? "This person"} logs in at ${namespaces.name(home)}.`;
-  if (!remains) return section(verdict(where, "That is above this namespace, and only a revocation there ends their login."));
-
-  // Without the right to a preview, the login has to be among the matches.
-  const { found, warning, reason } = remains;
-  const holding = holdings?.list.find(({ namespace, method }) => namespace === home && method);
-  if (found ? found.leases : holding) {
-    return section(
-      verdict(where, "Revoking there also ends what they hold in namespaces below, and with child tokens."),
-      h("ul", { class: "rows" }, rowOfHolder(home, found?.leases ?? holding.living, holdings, place)));
-  }
-  if (!found) return section(verdict(where, `What they still hold is not known. ${reason}`));
-
-  // A token that has been separated from its parent does not end with the login, and a revocation does not find it in another namespace.
-  if (holdings?.beyond.length) {
-    return section(verdict(where, "They are not logged in now, but a token that they have created still holds leases below."),
-      h("p", { class: "warn-text" }, "Follow the name of that token in the list, and revoke it."));
-  }
-
-  if (found.undestroyed || /still to be destroyed/.test(warning)) {
-    return section(
-      verdict(where, "They are not logged in now."),
-      h("p", { class: "warn-text" }, "Credentials that may be theirs have ended, but may work until they are destroyed. ",
-        h("a", { href: href("leases", "", { status: "ended" }, home) }, "Show the leases that have ended")));
-  }
-  return section(verdict(where, "They are not logged in now, and no lease of theirs is left."),
-    h("p", { class: "hint" }, "That does not stop a new login. It says nothing of orphan tokens, nor of credentials that were given up."),
-    h("p", { class: "hint" }, otherLogins));
-}
-
-// rowOfHolder has the button that revokes one holder, who has a number of leases, in the namespace of their login.
-function rowOfHolder(home, total, holdings, place) {
-  const name = namespaces.name(home);
-  const isListed = holdings?.list.some(({ namespace }) => namespace === home);
-  const reason = isListed ? lackIn(home, holdings) : "";
-  const click = () => revokeIn(home, criteria.ofHolder(place.query), { total, more: true }, [whatRemains, newLogin]);
-
-  return h("li", { key: `/${home}`, "data-holding": name },
-    h("span", { class: "breaks" }, h("strong", null, name), `: ${plural(total, "lease")}`),
-    button(`Revoke in ${name} …`, { kind: "small danger", key: "revoke", reason, click }));
-}
-
-function byNamespace(holdings, place) {
+function list(holdings, place) {
+  const logins = new Set(holdings.offers.map((offer) => offer.login).filter(Boolean));
+  const namesakes = `This name has ${count(logins.size)} logins, which may be different people. Each is revoked by itself.`;
   const uncounted = "Not all matches were counted, so there may be more, also in other namespaces. They appear as these end.";
 
-  return h("section", { class: "panel holdings", key: "holdings", "aria-label": "Matches by namespace" },
-    advice(holdings, place),
-    h("ul", { class: "rows" }, holdings.list.map((holding) => row(holding, holdings, place))),
-    ofLoginsAbove(holdings),
+  return section("Revocations",
+    logins.size > 1 ? h("p", { class: "warn-text" }, namesakes) : null,
+    h("ul", { class: "rows" }, holdings.offers.map((offer) => row(offer, holdings, place))),
     holdings.isWhole ? null : h("p", { class: "hint" }, uncounted));
 }
 
-// ofLoginsAbove names the matches that are in none of the rows, since their login is not in their own namespace.
-function ofLoginsAbove({ beyond, isWhole }) {
-  if (!beyond.length) return null;
+function row(offer, holdings, place) {
+  const name = namespaces.name(offer.namespace);
+  const lead = offer.login ? `${soughtName(place)} logs in at ${namespaces.name(offer.home)}` : name;
 
-  const number = `${isWhole ? "" : "at least "}${plural(beyond.length, "lease")}`;
-  return h("p", { class: "warn-text", key: "beyond" }, `Also found: ${number} that a login holds below its own namespace. `,
-    "They end with that login, and have no revocation of their own here. To end the login, follow the name of their holder.");
+  const facts = [`${holdings.isWhole ? "" : "at least "}${count(offer.living)} active`];
+  if (offer.orphans) facts.push(`${count(offer.orphans)} of them with orphan tokens`);
+  if (offer.hasToken && place.query.accessor) facts.push("with the token itself");
+  if (offer.ended) facts.push(`${count(offer.ended)} ended but not yet destroyed`);
+
+  const click = () => begin(offer, holdings);
+  return h("li", { key: offer.key, "data-holding": name },
+    h("span", { class: "breaks" }, h("strong", null, lead), `: ${facts.join(", ")}`, h("span", { class: "sub quiet" }, reach(offer))),
+    button(`Revoke in ${name} …`, { kind: "small danger", key: "revoke", reason: lackOf(offer, holdings), click }));
 }
 
-// homesIn returns the namespaces in which the holders of the matches have logged in.
-const homesIn = ({ list }) => new Set(list.flatMap(({ namespace, method, homes }) => (method ? [namespace, ...homes] : [...homes])));
+const soughtName = ({ query }) => query.display_name || who.parseLogin(query.auth).path;
 
-const hasNamesakes = (holdings, place) => criteria.isOfHolders(place) && homesIn(holdings).size > 1;
+// reach says what a revocation does to the login that it is for.
+function reach({ login, criteria: { auth }, namespace, isAll, isGuest }) {
+  if (isAll) return `This ends their login at ${auth}, its child tokens, and their leases in all namespaces.`;
+  if (isGuest) return `This ends their leases in ${namespace}, but not the login, which can take new ones.`;
+  return login ? "This ends only what meets the filters." : "";
+}
 
-function advice(holdings, place) {
-  const ofLogin = "Revoking a login also ends all that it holds in the namespaces below.";
+// afterTheEnd is shown for one holder of whom the search has found nothing alive. Only the preview of their revocation gives an all-clear,
+// since the token may not search everywhere.
+function afterTheEnd({ found, reason, warning }, rows, place) {
+  const { home } = who.parseLogin(place.query.auth);
+  const verdict = (text, ...more) => section("This holder",
+    h("p", { class: "breaks" }, h("strong", null, `${soughtName(place)} logs in at ${namespaces.name(home)}.`), ` ${text}`), more);
 
-  if (hasNamesakes(holdings, place)) {
-    const n = homesIn(holdings).size;
-    return h("p", { class: "warn-text" }, `This name has logins in ${n} namespaces, which may be different people. ${ofLogin}`);
+  if (!found) return verdict(`What they still hold is not known. ${reason}`);
+  if (found.leases || found.orphan_leases) {
+    const offer = { namespace: home, criteria: criteria.atHome(place.query), login: place.query.auth, living: found.leases, ended: 0 };
+    const click = () => begin(offer, { offers: [offer] });
+    return verdict("They hold leases that this search has not found.",
+      button(`Revoke in ${namespaces.name(home)} …`, { kind: "small danger", click }));
   }
-  if (criteria.isOfName(place) && !holdings.list.some((holding) => holding.method)) {
-    return h("p", { class: "warn-text" }, "No login with this name was found here. It may be in a namespace above, and can then take ",
-      "new credentials until it is revoked there.");
+
+  if (rows.length || found.undestroyed || /still to be destroyed/.test(warning)) {
+    return verdict("They are not logged in now.",
+      h("p", { class: "warn-text" }, "Credentials that may be theirs have ended, but may work until they are destroyed. ",
+        h("a", { href: href("leases", "", { status: "ended" }, home) }, "Show the leases that have ended")));
   }
-  return h("p", { class: "hint" }, `A revocation acts in one namespace. ${ofLogin}`);
+  return verdict("They are not logged in now, and no lease of theirs is left.",
+    h("p", { class: "hint" }, "That does not stop a new login, and says nothing of credentials that were given up. ",
+      "If they also log in by another method, or in another namespace, search for their name and revoke that too."));
 }
 
-function row(holding, holdings, place) {
-  const name = namespaces.name(holding.namespace);
-  const reason = lackIn(holding.namespace, holdings);
-
-  const facts = [`${holdings.isWhole ? "" : "at least "}${count(holding.living)} active`];
-  if (holding.method) facts.push(place.query.accessor ? "with the token itself" : "with a login");
-  if (holding.ended) facts.push(`${count(holding.ended)} ended but not yet destroyed`);
-
-  const remark = criteria.isOfName(place) ? ofGuests(holding) : "";
-
-  return h("li", { key: `/${holding.namespace}`, "data-holding": name },
-    h("span", { class: "breaks" }, h("strong", null, name), `: ${facts.join(", ")}`, h("span", { class: "sub" }, remark)),
-    button(`Revoke in ${name} …`, { kind: "small danger", key: "revoke", reason, click: () => begin(holding, holdings, place) }));
-}
-
-// sparesGuests reports whether an auth method keeps a revocation from the logins of other namespaces. That of tokens is the same in all.
-const sparesGuests = (method) => Boolean(method) && method !== who.plainTokens;
-
-// ofGuests says what a revocation in a namespace does to the leases of a login in another.
-function ofGuests({ guests, method, homes }) {
-  if (!guests) return "";
-
-  if (sparesGuests(method)) return `Revoking here leaves ${plural(guests, "lease")} of a login of this name in another namespace.`;
-  if (homes.size > 1) return `These are of ${homes.size} holders, who log in at ${[...homes].map(namespaces.name).join(" and ")}.`;
-  return "The login is in another namespace. Revoking here ends these leases, but not the login.";
-}
-
-function begin(holding, holdings, place) {
-  const chosen = criteria.parameters(place);
-
-  // The auth method keeps the revocation from somebody of the same name who has logged in above.
-  const mayHaveGuests = holding.guests > 0 || holding.unplaced > 0 || !holdings.isWhole;
-  if (criteria.isOfName(place) && sparesGuests(holding.method) && mayHaveGuests) chosen.auth = holding.method;
-
+async function begin(offer, holdings) {
   const afterwards = [];
-  if (holdings.list.length > 1 || holding.guests) afterwards.push("Close this to see whether other matches remain.");
-  if (chosen.display_name) afterwards.push(newLogin);
+  if (holdings.offers.length > 1 || offer.login) afterwards.push("Close this to see whether other matches remain.");
+  if (offer.login) afterwards.push(newLogin);
 
-  // This number is for a token without previews. A login may hold more in the namespaces below.
-  const spared = criteria.isOfName(place) && chosen.auth ? holding.guests : 0;
-  const known = { total: holding.living + holding.ended - spared, more: !holdings.isWhole || Boolean(holding.method) };
-
-  return revokeIn(holding.namespace, chosen, known, afterwards, criteria.isOfName(place) ? ofGuests(holding) : "");
-}
-
-// revokeIn opens the dialog of a revocation. It shows caution before that, and the sentences of afterwards when it is done.
-async function revokeIn(namespace, chosen, known, afterwards, caution = "") {
-  await revoke.found(chosen, {
-    namespace,
-    shown: Object.entries(chosen).map(([name, value]) => `${name}=${value}`).join(" "),
-    known,
-    caution,
-    afterwards: afterwards.join(" "),
-  });
+  // This number is for a token without previews. More may depend on a token than the search has found.
+  const { living, ended, orphans = 0, hasToken } = offer;
+  const known = { total: living + ended - orphans, orphans, more: !holdings.isWhole || hasToken };
+  await revoke.found(offer.criteria, { namespace: offer.namespace, known, afterwards: afterwards.join(" ") });
 
   forget();
   refresh();

@@ -5,16 +5,18 @@ import { call, capabilities, data, dataAndWarning } from "../api.js";
 import { h } from "../dom.js";
 import { count, plural } from "../format.js";
 import { giveUp } from "../giveup.js";
+import { leaseName, usernames } from "../leasename.js";
 import { redraw, refresh } from "../live.js";
 import * as namespaces from "../namespaces.js";
 import { note } from "../notes.js";
 import { body, button, downFor, empty, head, icon, lacks, sentence, toast, why } from "../parts.js";
 import { href } from "../routes.js";
-import * as who from "../who.js";
+import { targetError } from "../wording.js";
 import { irrevocableIn, places } from "./attention.js";
 import { engines, stuck } from "./engines.js";
 
 const page = 500; // leases that are requested
+const mostUsers = 2000; // leases whose users are requested; they come in another order
 const rows = 10; // initially shown per group
 const most = 20; // maximum number of groups
 
@@ -35,7 +37,8 @@ export async function load(place, signal) {
     counts(signal),
   ]);
 
-  const groups = grouped(list?.leases ?? []);
+  const users = list?.leases?.length ? await usernames({ status: "irrevocable", limit: mostUsers }, signal) : null;
+  const groups = grouped(list?.leases?.map((lease) => ({ ...lease, username: users.get(lease.lease_id) })) ?? []);
   const mountOf = finder(mounts);
   for (const group of groups) group.path = list.mounts?.[group.mount]?.path || mountOf(group.leases[0].lease_id) || "";
 
@@ -113,7 +116,7 @@ function content({ list, groups, mayForce, stats, warning, may }, { namespace })
     return h("div", { class: "stack", key: "none" }, coversBelow ? null : note(warning), notices.length ? notices : none(stats));
   }
 
-  const advice = "These leases are invalid, but their credentials may still work. Revocation is retried every hour. " +
+  const advice = "An irrevocable lease is invalid, but its credential may still work. Revocation is retried every hour. " +
     "Fix the target, then try again here.";
   return h("div", { class: "stack", key: "content" },
     notices,
@@ -181,7 +184,7 @@ function groupPanel(group, health, may, mayForce) {
     h("header", { class: "group-head" },
       h("div", null,
         h("h2", null, h("span", { class: "num" }, plural(group.leases.length, "lease")), " at ", h("span", { class: "mono" }, path)),
-        h("p", { class: "said breaks mono" }, group.error || "no error was reported"),
+        h("p", { class: "said breaks mono" }, targetError(group.error) || "no error was reported"),
         healthNotice(health)),
       h("div", { class: "actions" },
         retryButton("Try again", group.key, [narrowed(group)], may),
@@ -191,10 +194,9 @@ function groupPanel(group, health, may, mayForce) {
     group.leases.length > rows ? more : null);
 }
 
-function row({ lease_id: id, requester }, may, cannotForce) {
-  return h("li", { key: id },
-    h("a", { class: "breaks", href: href("lease", id) }, icon("lease"),
-      h("span", null, who.title({ id, requester }), h("span", { class: "mono sub quiet" }, id))),
+function row({ lease_id: id, requester, username }, may, cannotForce) {
+  return h("li", { key: id, "data-lease": id },
+    leaseName({ id, requester, username }),
     h("div", { class: "actions" },
       retryButton("Try again", id, [{ lease_id: id }], may, "small"),
       button("Give up …", { kind: "small danger", key: "force", reason: cannotForce, click: () => giveUp([id]) })));

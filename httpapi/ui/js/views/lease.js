@@ -5,16 +5,17 @@ import { call, warningOf } from "../api.js";
 import * as charts from "../charts.js";
 import { h } from "../dom.js";
 import { duration, exact, last, now, parseTime, plural } from "../format.js";
+import { leaseID, shortID } from "../leasename.js";
 import * as namespaces from "../namespaces.js";
 import { note } from "../notes.js";
 import { badge, body, downFor, earlierEnd, empty, icon, limitOf, panel, when } from "../parts.js";
 import { go, href } from "../routes.js";
 import * as who from "../who.js";
+import { targetError } from "../wording.js";
 import * as actions from "./leaseactions.js";
-import { holderAddress } from "./search.js";
 import * as timeline from "./timeline.js";
 
-export const title = (place) => last(place.rest);
+export const title = (place) => shortID(last(place.rest));
 
 export const needs = (place) => actions.paths(place.rest);
 
@@ -49,7 +50,7 @@ export function draw(view, place) {
 
   const { lease, past } = view.data ?? {};
   const known = lease ?? past;
-  const heading = known ? who.title({ ...past, ...known, id: place.rest }) : last(place.rest);
+  const heading = known ? who.title({ ...past, ...known, id: place.rest }) : title(place);
 
   return [
     h("nav", { class: "trail", "aria-label": "Prefix", key: "trail" },
@@ -91,16 +92,19 @@ function gone(place, past, widest) {
     outcome,
     panel("Facts", factList([
       ["Requested by", requester(past.requester, widest)],
+      ["Username", username(past)],
       ["Role", past.role],
       ["Issued", time(past.issue_time)],
       ["Ended", time(past.end_time)],
       ["Gone", time(past.time)],
-      ["Lease ID", h("code", { class: "breaks" }, place.rest)],
+      ["Lease ID", leaseID(place.rest)],
     ])),
     timeline.draw(past));
 }
 
 const time = (text) => (text ? exact(parseTime(text)) : null);
+
+const username = (lease) => lease.username && h("code", { class: "breaks" }, lease.username);
 
 // factList shows the facts that have a value.
 function factList(rows) {
@@ -115,7 +119,7 @@ function ending(lease) {
 
   const isIrrevocable = lease.status === "irrevocable";
   const isBad = isIrrevocable || Boolean(lease.target_down);
-  const said = withoutMark(lease.revoke_error ?? "") || withoutMark(lease.target_down?.error ?? "");
+  const said = targetError(lease.revoke_error || lease.target_down?.error || "");
 
   return h("section", { class: `notice ${isBad ? "bad" : "warn"}`, key: "ending" }, icon(isBad ? "irrevocable" : "revoking"),
     h("div", { class: "outage" },
@@ -137,9 +141,6 @@ function remedy(lease) {
   if (lease.target_down || lease.frozen) return h("a", { class: "button", href: href("engines") }, "See its engine");
   return lease.status === "irrevocable" ? h("a", { class: "button", href: href("irrevocable") }, "All irrevocable") : null;
 }
-
-// withoutMark returns an error without the mark of the last quick attempt.
-const withoutMark = (error) => error.replace(/^out of retries: /, "");
 
 // next says when the credential is tried again, or what has to happen first.
 function next({ frozen, target_down: down, throttled, next_attempt: at }) {
@@ -179,6 +180,7 @@ function facts(lease, widest) {
 
   return factList([
     ["Requested by", requester(lease.requester, widest)],
+    ["Username", username(lease)],
     ["Role", lease.role],
     ["Namespace", lease.namespace_path],
     ["Time left", timeLeft(lease)],
@@ -190,7 +192,7 @@ function facts(lease, widest) {
     ["Renewable", lease.renewable ? "yes" : "no"],
     ["Labels", Object.entries(lease.labels ?? {}).map(([key, value]) => h("code", { class: "label", key }, `${key}=${value}`))],
     ["Path", lease.path && h("code", { class: "breaks" }, lease.path)],
-    ["Lease ID", h("code", { class: "breaks" }, lease.id)],
+    ["Lease ID", leaseID(lease.id)],
   ]);
 }
 
@@ -199,27 +201,23 @@ function timeLeft(lease) {
   return lease.expire_time ? duration(lease.token_ttl ?? lease.ttl) : "no end";
 }
 
-// kindOf says what the link to a requester's leases covers.
-function kindOf(r) {
-  if (who.isToken(r)) return "token";
-  return who.ownName(r) ? "person" : "login";
-}
-
-// requester says who asked for a lease, as far as it is known.
+// requester says who asked for a lease, as far as it is known, with links to all that the holder and the token have.
 function requester(r, widest) {
   if (!r) return null;
 
-  const name = who.name(r);
-
-  const address = holderAddress(r, widest);
-  const holdings = address ? h("a", { class: "sub", href: address }, `Find or revoke all that this ${kindOf(r)} holds`) : null;
+  const holder = who.holderOf(r);
+  const home = who.home(holder) === null ? "" : ` at ${namespaces.name(who.home(holder))}`;
+  const remark = (text) => (text ? h("span", { class: "sub breaks" }, text) : null);
+  const link = (filters, kind) => filters && h("a", { class: "sub", href: href("leases", "", filters, widest) },
+    `Find or revoke all that this ${kind} holds`);
 
   return [
-    h("strong", { class: "breaks" }, name || "somebody"),
-    r.display_name && r.display_name !== name ? [" as ", h("span", { class: "breaks" }, r.display_name)] : null,
+    h("strong", { class: "breaks" }, who.name(holder) || "unknown"),
     r.address ? [" from ", h("span", { class: "mono" }, r.address)] : null,
-    who.home(r) === null ? null : h("span", { class: "sub breaks" }, `logged in at ${namespaces.name(who.home(r))}`),
+    remark(who.isLogin(holder) && `logged in${home} by ${who.loginOf(holder)}`),
+    link(who.criteria(holder), who.sharesName(holder) ? "login" : "person"),
+    remark(who.token(r)),
     r.accessor ? h("span", { class: "sub quiet breaks" }, "token accessor ", h("span", { class: "mono" }, r.accessor)) : null,
-    holdings,
+    link(who.tokenCriteria(r), "token"),
   ];
 }

@@ -78,7 +78,7 @@ function renewForm(lease, path) {
   }));
 
   return h("form", { class: "renew", key: "renew", on: { submit } },
-    h("label", { for: "increment" }, "Renew for ", h("span", { class: "quiet" }, "from now")),
+    h("label", { for: "increment" }, "Renew for ", h("span", { class: "quiet" }, "(counted from now)")),
     h("div", { class: "with-button" }, field, button("Renew", { kind: "primary", type: "submit", reason, busy: form.busy, key: "go" })),
     h("div", { class: "presets", role: "group", "aria-label": "Common times" }, presets(lease)),
     h("div", { id: "renew-said" }, form.fault ? h("p", { class: "error", role: "alert" }, form.fault) : null, why(reason)));

@@ -1,10 +1,11 @@
-// Leases: the result of a search, or one level of the prefixes of a namespace, as a table with pages.
+// Leases: the result of a search, or one level of the prefixes of a namespace, as a table with pages. The first level has the teams too.
 
 import { dataAndWarning, encode } from "../api.js";
 import * as charts from "../charts.js";
 import { h } from "../dom.js";
 import { exportButton } from "../export.js";
 import { count, parseTime, plural } from "../format.js";
+import { leaseName, usernames } from "../leasename.js";
 import { filterField, pager } from "../lists.js";
 import { note } from "../notes.js";
 import { badge, body, button, empty, endOf, icon, lacks, when, why } from "../parts.js";
@@ -14,6 +15,7 @@ import { leavesOutBelow } from "../wording.js";
 import * as criteria from "./criteria.js";
 import * as search from "./search.js";
 import { searchBox } from "./searchbox.js";
+import * as teamLeases from "./teamleases.js";
 
 const page = 50; // rows per page
 const searchPath = "sys/leases/search";
@@ -37,11 +39,19 @@ export async function load(place, signal) {
   const after = place.query.after || (filter ? justBefore(filter) : "");
   const listPath = place.rest ? `sys/leases/lookup/${encode(place.rest)}` : "sys/leases/lookup";
 
-  const [stats, list] = await Promise.all([
+  const [stats, list, below] = await Promise.all([
     dataAndWarning("GET", "sys/leases/stats", { query: { prefix, after, limit: page }, signal }),
     dataAndWarning("GET", listPath, { query: { list: true, details: true, after, limit: page }, signal }),
+    place.rest ? null : teamLeases.load(place.namespace, signal),
   ]);
-  return { stats: stats.found, warning: stats.warning || list.warning, ...rows(stats.found, list.found, filter) };
+
+  const level = rows(stats.found, list.found, filter);
+  const first = level.rows.find((row) => row.info);
+  const users = first && await usernames({ prefix, after: justBefore(prefix + first.key), limit: page }, signal);
+
+  const teams = place.query.after ? [] : below?.teams.filter((team) => team.path.split("/").at(-1).startsWith(filter)) ?? [];
+  const counted = below?.stats.include_child_namespaces ? below.stats : stats.found;
+  return { ...level, users, teams, stats: counted, own: stats.found.total, warning: stats.warning || list.warning };
 }
 
 // justBefore returns a text that sorts directly before a filter, so that a page after it begins with the filter's first match.
@@ -71,10 +81,11 @@ export function draw(view, place) {
     : body(view, (found) => content(found, place), { needs: needsToBrowse });
 
   // The file has its own order. One by the end would leave out the leases that have ended.
-  const saveResult = exportButton(criteria.parameters(place), criteria.isOfNamesake(place), cannotExport(view, place));
+  const saveResult = exportButton(criteria.parameters(place), cannotExport(view, place));
 
   return [
-    h("header", { class: "leases-head", key: "head" }, trail(place), saveResult),
+    h("header", { class: "leases-head", key: "head" }, trail(place),
+      h("div", { class: "actions" }, criteria.pastButton(place), saveResult)),
     searchBox(place),
     h("div", { class: "results", key: "results" }, filters(place, isSearch), isSearch ? criteria.chips(place) : null, result),
   ];
@@ -117,16 +128,22 @@ function content(found, place) {
   return h("div", { class: "stack tight", key: "content" },
     summary(found, place),
     coverage(found, place),
-    found.rows.length ? table(found, place) : nothing(found.stats, place),
-    pager(place, found.rows.length, found.next));
+    found.rows.length ? table(found, place) : null,
+    found.rows.length || found.teams.length ? null : nothing(found.stats, place),
+    pager(place, found.rows.length, found.next),
+    found.teams.length ? teamLeases.table(found.teams) : null);
 }
 
-// coverage says what the prefixes leave out.
-function coverage({ warning, rows: list }, place) {
-  if (leavesOutBelow(warning)) {
-    return h("p", { class: "hint", key: "below", "data-unsearched": true }, "These are the leases of this namespace alone. ",
-      h("a", { href: criteria.changed(place, { sort: "id" }) }, "Include the namespaces below"));
+// coverage says what the counts include, or what the prefixes leave out.
+function coverage({ warning, rows: list, stats, own }, place) {
+  const hint = (text, link) => h("p", { class: "hint", key: "below" }, text, " ",
+    h("a", { href: criteria.changed(place, { sort: "id" }) }, link));
+
+  if (stats.namespaces_left_out) return hint("This token may not count the leases of some namespaces below.", "List all others");
+  if (stats.include_child_namespaces) {
+    return stats.total > own ? hint(`${count(own)} in this namespace itself, and the rest in its teams.`, "List them all") : null;
   }
+  if (leavesOutBelow(warning)) return hint("These are the leases of this namespace alone.", "Include the namespaces below");
   return list.length ? null : note(warning, (prefix, namespace) => href("leases", prefix.replace(/\/$/, ""), {}, namespace));
 }
 
@@ -137,11 +154,12 @@ function summary({ stats, may }, place) {
   ];
   const present = parts.filter((part) => part.n > 0);
   const named = stats.active === stats.total ? [] : present;
+  const total = `${stats.namespaces_left_out ? "At least " : ""}${plural(stats.total, "lease")}`;
   const next = h("span", { class: "quiet" }, "next ends ", when(parseTime(stats.next_expiry), { alone: true, coming: true }));
 
   return h("section", { class: "summary", "aria-label": "Counts", key: "summary" },
     h("div", { class: "summary-text" },
-      h("p", null, h("strong", { class: "num", "data-total": stats.total }, plural(stats.total, "lease")), " ",
+      h("p", null, h("strong", { class: "num", "data-total": stats.total }, total), " ",
         named.map((part) => h("span", { class: `part ${part.tone}` }, `${count(part.n)} ${part.word}`)),
         stats.next_expiry ? next : null),
       present.length > 1 ? charts.shares(parts) : null),
@@ -160,39 +178,35 @@ function nothing(stats, place) {
   if (place.query.after) return empty("Nothing more", "There are no more results on this page.");
   if (stats.total) return empty("Nothing to list", "What is here is being issued at this moment.");
   if (place.rest) return empty("No leases below this prefix", "They have ended, or there never were any.");
+  if (stats.namespaces_left_out) return empty("No leases where this token may look", "");
   return empty("No leases yet", "Each login and each request for a credential creates one, and it appears here.");
 }
 
-function table({ rows: list }, place) {
+function table({ rows: list, users }, place) {
   return h("div", { class: "scroll", key: "table" }, h("table", { class: "leases" },
     h("caption", { class: "hidden" }, `Below ${place.rest ? `${place.rest}/` : "the root"}`),
     h("thead", null, h("tr", null,
       h("th", { scope: "col" }, "Name"), h("th", { scope: "col" }, "Status"), search.issued(place), search.ends(place))),
-    h("tbody", null, list.map((row) => (row.key.endsWith("/") ? folder(row, place) : leaf(row, place))))));
+    h("tbody", null, list.map((row) => (row.key.endsWith("/") ? folder(row, place) : leaf(row, place, users))))));
 }
 
 const join = (place, key) => (place.rest ? `${place.rest}/${key}` : key);
 
 function folder({ key, counts }, place) {
   const address = href("leases", join(place, key).replace(/\/$/, ""));
-  const numbers = () => [
-    h("span", { class: "num" }, plural(counts.total, "lease")),
-    counts.irrevocable ? h("span", { class: "part bad" }, `${count(counts.irrevocable)} irrevocable`) : null,
-    counts.revoking ? h("span", { class: "part warn" }, `${count(counts.revoking)} being revoked`) : null,
-  ];
 
   return h("tr", { key, class: "folder" },
     h("th", { scope: "row" }, h("a", { href: address }, icon("folder"), h("span", { class: "mono name" }, key))),
-    h("td", null, counts ? numbers() : null),
+    h("td", null, counts ? teamLeases.counts(counts) : null),
     h("td", { class: "num drop quiet" }, ""),
-    h("td", { class: "num" }, counts ? when(parseTime(counts.next_expiry), { none: "–", coming: true }) : ""));
+    h("td", { class: "num" }, counts ? when(parseTime(counts.next_expiry), { none: "", coming: true }) : ""));
 }
 
-function leaf({ key, info }, place) {
+function leaf({ key, info }, place, users) {
   const id = join(place, key);
 
   return h("tr", { key, "data-lease": id },
-    h("th", { scope: "row" }, search.leaseLink({ id, requester: info?.requester }, key, place.namespace)),
+    h("th", { scope: "row" }, leaseName({ id, requester: info?.requester, username: users?.get(id) }, place.namespace, key)),
     h("td", null, info ? badge(info.status) : null),
     h("td", { class: "num drop" }, info ? when(parseTime(info.issue_time)) : ""),
     h("td", { class: "num" }, info ? endOf(info) : ""));

@@ -4,6 +4,7 @@
 import { call, data, encode, Failure } from "../api.js";
 import { h } from "../dom.js";
 import { count, duration, last, parseTime } from "../format.js";
+import { shortID } from "../leasename.js";
 import { filterField } from "../lists.js";
 import { refresh } from "../live.js";
 import * as namespaces from "../namespaces.js";
@@ -134,7 +135,7 @@ function lease(held, may, namespace) {
   return h("li", { key: held.id, "data-lease": held.id },
     h("div", null,
       h("span", { class: "breaks" }, h("strong", null, who.title({ ...held, requester: null })), " ",
-        h("span", { class: "mono quiet" }, last(held.id))),
+        h("span", { class: "mono quiet" }, shortID(last(held.id)))),
       h("span", { class: "sub quiet" }, ends(held))),
     h("div", { class: "actions" },
       button("Renew", { key: "renew", reason: cannotRenew, click: () => renew(held.id, pathFor("renew"), namespace) }),

@@ -12,9 +12,9 @@ import { current } from "../session.js";
 import * as who from "../who.js";
 
 const rows = 6;
-const ways = new Map([["auth", "Who"], ["display_name", "Display name"], ["role", "Role"], ["mount", "Engine"]]);
+const ways = new Map([["display_name", "Holder"], ["auth", "Login"], ["role", "Role"], ["mount", "Engine"]]);
 
-let chosen = "auth";
+let chosen = "display_name";
 
 // load returns the largest groups. Earlier versions answer without any, which is null here.
 export async function load(signal) {
@@ -49,20 +49,35 @@ function row(group, by, total) {
   const ofMount = by === "role" && group.mount ? ` of ${group.mount}` : "";
   const inNamespace = namespace === current().namespace ? "" : ` in ${namespace}`;
 
-  return h("tr", { key: `${namespace} ${group.mount ?? ""} ${group.key}`, "data-most": group.key },
-    h("th", { scope: "row", class: "breaks" }, name(group, by, namespace), h("span", { class: "quiet" }, ofMount, inNamespace)),
+  // Namesakes have rows of their own.
+  const home = who.home({ ...group, auth: group.auth ?? group.key });
+  const loggedIn = home === null || home === namespace ? "" : `, logged in at ${namespaces.name(home)}`;
+  const key = [namespace, group.mount, group.auth, group.auth_namespace, group.key].join(" ");
+
+  return h("tr", { key, "data-most": group.key },
+    h("th", { scope: "row", class: "breaks" }, name(group, by, namespace), h("span", { class: "quiet" }, ofMount, inNamespace, loggedIn)),
     countCells(group, total));
 }
 
 function name(group, by, namespace) {
-  if (!group.key) return h("span", { class: "quiet" }, "not known");
+  if (!group.key) return h("span", { class: "quiet" }, "unknown");
 
   // A search would find all roles of the method.
-  const key = by === "auth" ? who.login(group.key) : group.key;
-  if (by === "auth" && group.key.endsWith("/")) return `${key}, without a role`;
+  const text = by === "auth" ? who.login(group.key) : group.key;
+  if (by === "auth" && group.key.endsWith("/")) return `${text}, without a role`;
 
-  const filters = by === "role" ? { role: key, mount: group.mount } : { [by]: key };
-  return h("a", { href: href("leases", "", filters, namespace) }, key);
+  // No link leads to the revocation of the root token.
+  if (by === "display_name" && group.key === "root") return text;
+
+  return h("a", { href: href("leases", "", filtersOf(group, by), namespace) }, text);
+}
+
+function filtersOf(group, by) {
+  if (by === "display_name") return who.criteria(who.holderOfGroup(group)) ?? { display_name: group.key };
+  if (by !== "auth") return { [by]: group.key, ...(by === "role" && { mount: group.mount }) };
+
+  const login = who.login(group.key);
+  return { auth: group.auth_namespace ? who.loginAt(namespaces.parse(group.auth_namespace), login) : login };
 }
 
 // countCells returns the cells with the share of a group in a total, its leases, and those that are irrevocable.
@@ -72,6 +87,6 @@ export function countCells(group, total) {
   return [
     h("td", { class: "share-cell" }, charts.shares(shares)),
     h("td", { class: "num" }, count(group.total)),
-    h("td", { class: group.irrevocable ? "num bad-text" : "num quiet" }, count(group.irrevocable)),
+    h("td", { class: "num" }, group.irrevocable ? h("span", { class: "bad-text" }, count(group.irrevocable)) : null),
   ];
 }

@@ -1,4 +1,4 @@
-// Overview: what needs attention, the teams, the number of leases, next expiries, rates, and the state of the cluster. It covers the
+// Overview: the state of the cluster, what needs attention, the number of leases, the teams, next expiries and rates. It covers the
 // namespaces below, with the same number of requests however many there are.
 
 import { visibleNamespaces } from "../access.js";
@@ -58,12 +58,12 @@ function content(found) {
   const tooOld = "this node runs an earlier version, so the figures leave out the namespaces below";
 
   return h("div", { class: "stack", key: "content" },
+    strip(cluster),
     nodesDown(cluster), problems(cluster), held(cluster), restored.draw(found.failing), attention.notices(found),
     stats.include_child_namespaces ? null : note(tooOld),
     figures(stats),
     teams.draw(found),
     h("div", { class: stats.counters ? "columns" : "", key: "charts" }, expiring(stats), stats.counters ? speed() : null),
-    strip(cluster),
     most.draw(found.largest, stats.total),
     byPrefix(stats));
 }
@@ -94,7 +94,7 @@ function figures(stats) {
     ? { note: "here and in the namespaces below", to: href("leases", "", { sort: "id" }) }
     : { note: "of all kinds, tokens too", to: href("leases") };
 
-  // Jobs and engines are those of one namespace.
+  // Jobs are those of one namespace.
   const ending = !stats.revoking && isPartial(stats) ? notAllRead : revoking(stats.revoking, blocked);
   if (hasTeams && stats.revoking) ending.to = href("leases", "", { status: "revoking" });
 
@@ -203,5 +203,5 @@ function byPrefix(stats) {
       h("tbody", null, largest.map((child) => h("tr", { key: child.key },
         h("th", { scope: "row" }, h("a", { class: "mono", href: href("leases", child.key.replace(/\/$/, "")) }, child.key)),
         most.countCells(child, stats.total),
-        h("td", { class: "num drop" }, when(parseTime(child.next_expiry), { none: "–", coming: true })))))));
+        h("td", { class: "num drop" }, when(parseTime(child.next_expiry), { none: "", coming: true })))))));
 }

@@ -95,13 +95,22 @@ const leases = (quotas, warnAt) => table("Quotas of leases", ["Quota", "Use", "U
 // percent rounds neither to 0 nor to 100, which would mean that nothing is used, or nothing left.
 const percent = (share) => (share > 0 && share < 1 ? "<1%" : `${share > 99 && share < 100 ? 99 : Math.round(share)}%`);
 
+// userName returns what the user of a quota is called. Quotas count by login, and plain tokens by their display name.
+export const userName = (u) => (u?.auth_role ? who.loginOf(u) : u?.display_name || who.login(u?.auth));
+
+// criteriaOf returns the search for the leases of such a user. It is null if a search would find all logins of a method instead.
+function criteriaOf(u) {
+  if (u.auth_role) return { auth: who.loginOf(u) };
+  return u.display_name && u.auth && !who.isLogin(u) ? { auth: who.login(u.auth), display_name: u.display_name } : null;
+}
+
 // user links to the leases of a login that the quota counts. A search stays in this namespace, where the same name is another
 // login. Earlier versions do not tell the namespace.
 function user(u, q) {
   const namespace = u.namespace ?? "";
-  const its = q.logins && bare(namespace) === bare(current()?.namespace ?? "") ? who.criteria(u) : null;
+  const its = q.logins && bare(namespace) === bare(current()?.namespace ?? "") ? criteriaOf(u) : null;
   const prefix = !q.include_secrets && q.path.startsWith(namespace) ? bare(q.path.slice(namespace.length)) : "";
-  const words = who.name(u) || "not known";
+  const words = userName(u) || "unknown";
   return h("li", { class: "breaks" }, its ? h("a", { href: href("leases", prefix, its) }, words) : words,
     namespace ? ` in ${namespace}` : null, h("span", { class: "quiet num" }, ` ${q.estimated ? "about " : ""}${count(u.leases)}`));
 }

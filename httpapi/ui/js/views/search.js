@@ -2,7 +2,8 @@
 
 import { widestSearch } from "../access.js";
 import { h } from "../dom.js";
-import { count, parseTime } from "../format.js";
+import { count, exact, parseTime, plural } from "../format.js";
+import { leaseName } from "../leasename.js";
 import * as namespaces from "../namespaces.js";
 import { note } from "../notes.js";
 import { badge, empty, endOf, icon, when } from "../parts.js";
@@ -25,20 +26,6 @@ export async function load(place, signal) {
   return found && { ...found, widest };
 }
 
-// holderAddress returns the search for all that a requester holds, from the namespace widest; null if there is none. It is by the
-// accessor for a token, by the display name for a person who shares a login, and otherwise by the login. It has no other filter: whoever
-// revokes what it finds must not leave the token behind. The rest of the address only tells the requester from others of the same name.
-export function holderAddress(r, widest) {
-  if (who.isToken(r)) return r.accessor ? href("leases", "", { accessor: r.accessor }, widest) : null;
-
-  // That leaves out the root token, whose end would be that of the operators' tokens too.
-  if (!r?.auth_role) return null;
-
-  const home = who.home(r) === null ? criteria.unknownHome : namespaces.name(who.home(r));
-  const holder = who.person(r) ? { display_name: r.display_name, method: who.login(r.auth ?? "") } : { auth: who.name(r) };
-  return href("leases", "", { ...holder, home }, widest);
-}
-
 export function content(found, place) {
   if (!found) return empty("This node cannot search", "It runs an earlier version. You can still browse by prefix.");
 
@@ -48,10 +35,21 @@ export function content(found, place) {
   return h("div", { class: "stack tight", key: "found" },
     note(found.warning, place.query.prefix ? prefixIn : null),
     fromAbove(place, found.widest),
+    found.existedAt ? aboutPast(found) : null,
     isCutShort ? h("p", { class: "hint" }, "Several leases match this name. Tell them apart by their roles and times.") : null,
     holdings.draw(found, place),
-    found.rows.length ? table(found, place) : nothing(found, place),
+    found.rows.length ? table(found, place) : null,
+    found.rows.length || found.remains ? null : nothing(found, place),
     pager(found, place));
+}
+
+// aboutPast says how the time of a search was understood, and what the lists cannot know.
+function aboutPast({ rows, existedAt, isCut }) {
+  const number = `${isCut ? "More than " : ""}${plural(rows.length, "lease")}`;
+  const cut = isCut ? ` Only the first ${count(rows.length)} are shown: add a filter, or export them all.` : "";
+
+  return h("p", { role: "status", key: "past", "data-existed-at": existedAt },
+    h("strong", null, `${number} existed on ${exact(parseTime(existedAt))}`), ", except in namespaces that were deleted since.", cut);
 }
 
 // fromAbove offers to repeat a search in the namespace above. Whoever has looked at one team may not notice that they are still in it.
@@ -87,6 +85,9 @@ function choices(lead, texts, addressOf) {
 
 // column is a title that sorts by its column: at first as given, then the other way.
 function column(place, name, by, { first = by, kind = "" } = {}) {
+  // The history cannot be sorted.
+  if (place.query.existed_at) return h("th", { scope: "col", class: kind }, name);
+
   const orders = {
     [by]: { word: "ascending", arrow: " ↑", next: `-${by}` },
     [`-${by}`]: { word: "descending", arrow: " ↓", next: by },
@@ -102,55 +103,50 @@ function column(place, name, by, { first = by, kind = "" } = {}) {
 export const ends = (place) => column(place, "Ends", "expire_time", { kind: "num" });
 export const issued = (place) => column(place, "Issued", "issue_time", { first: "-issue_time", kind: "num drop" });
 
-// leaseLink names a lease by who holds what, with an ID below that.
-export const leaseLink = (lease, shownID, namespace) => h("a", { class: "lease-link", href: href("lease", lease.id, {}, namespace) },
-  h("span", { class: "name" }, who.title(lease)), h("span", { class: "mono sub quiet lease-id" }, shownID));
-
 function table(found, place) {
   const hasOthers = found.rows.some((lease) => lease.namespace !== place.namespace);
+
+  // Where holders log in tells namesakes apart. It goes without saying if all of them do so here.
+  const withHome = found.rows.some((lease) => ![null, place.namespace].includes(who.home(who.holderOf(lease.requester))));
 
   return h("div", { class: "scroll", key: "table" }, h("table", { class: "leases found" },
     h("caption", { class: "hidden" }, "Leases that were found"),
     h("thead", null, h("tr", null,
       column(place, "Lease", "id"),
+      h("th", { scope: "col", class: "drop" }, "Holder"),
       hasOthers ? h("th", { scope: "col", class: "drop" }, "Namespace") : null,
-      h("th", { scope: "col" }, "Status"), h("th", { scope: "col", class: "drop" }, "Who"), issued(place), ends(place))),
-    h("tbody", null, found.rows.map((lease) => row(lease, () => requester(lease, place, found), hasOthers)))));
+      h("th", { scope: "col" }, "Status"), issued(place), ends(place))),
+    h("tbody", null, found.rows.map((lease) => row(lease, () => holderOf(lease.requester, found.widest, withHome), hasOthers)))));
 }
 
-function row(lease, drawRequester, withNamespace) {
+function row(lease, drawHolder, withNamespace) {
   const namespace = namespaces.name(lease.namespace);
 
   // A narrow screen has no room for some columns, and shows their values below the name.
   return h("tr", { key: lease.id, "data-lease": lease.id },
-    h("th", { scope: "row" }, leaseLink(lease, lease.id, lease.namespace),
-      h("div", { class: "narrow breaks" }, withNamespace ? h("span", { class: "sub" }, `in ${namespace}`) : null, drawRequester())),
+    h("th", { scope: "row" }, leaseName(lease, lease.namespace),
+      h("div", { class: "narrow breaks" }, drawHolder(), withNamespace ? h("span", { class: "sub quiet" }, `in ${namespace}`) : null)),
+    h("td", { class: "drop breaks holder" }, drawHolder()),
     withNamespace ? h("td", { class: "drop breaks" }, namespace) : null,
     h("td", null, badge(lease.status)),
-    h("td", { class: "drop breaks" }, drawRequester()),
     h("td", { class: "num drop" }, when(parseTime(lease.issue_time))),
     h("td", { class: "num" }, endOf(lease)));
 }
 
-// requester names who asked for a lease, with a link to all that they hold.
-function requester({ requester: r, namespace }, place, { widest }) {
-  const address = holderAddress(r, widest);
-  if (!address) return who.name(r) || h("span", { class: "quiet" }, "not known");
+// holderOf names the holder of a lease, with a link to all that they hold. That has no other filter, and searches from the namespace
+// widest: whoever revokes what it finds must not leave a token behind.
+function holderOf(requester, widest, withHome) {
+  const holder = who.holderOf(requester);
+  const name = who.name(holder);
+  const filters = name && (who.criteria(holder) ?? who.tokenCriteria(requester));
 
-  const own = who.isToken(r) ? r.display_name : who.ownName(r);
-  const sharesLogin = who.person(r) || (who.isToken(r) && r.auth_role);
-  const login = sharesLogin ? h("span", { class: "sub quiet" }, who.name(r)) : null;
-  return [h("a", { href: address }, own || who.name(r)), login, homeOf(r, namespace, place)];
-}
+  const home = withHome ? who.home(holder) : null;
+  const remarks = [who.token(requester), home === null ? "" : `logged in at ${namespaces.name(home)}`];
 
-// homeOf says where the requester of a lease in a namespace has logged in, if that is elsewhere or tells people of one name apart.
-function homeOf(r, namespace, place) {
-  const home = who.home(r);
-  if (home === null) return null;
-
-  const text = `logged in at ${namespaces.name(home)}`;
-  const isAboutWho = criteria.isOfHolders(place) || place.query.username;
-  return isAboutWho || home !== namespace ? h("span", { class: "sub quiet" }, text) : null;
+  return [
+    filters ? h("a", { href: href("leases", "", filters, widest) }, name) : name || h("span", { class: "quiet" }, "unknown"),
+    remarks.filter(Boolean).map((text) => h("span", { class: "sub quiet" }, text)),
+  ];
 }
 
 function pager({ rows, next }, place) {

@@ -121,11 +121,11 @@ function attention(team, isPartial, { rotations }) {
 
   // The rotations are undefined while they are on their way, and null if they cannot be read.
   if (rotations === undefined) return unknown("…");
-  return unknown(rotations?.isWhole ? "nothing" : "nothing stuck; rotations unknown");
+  return rotations?.isWhole ? null : unknown("rotations unknown");
 }
 
 function quotaUse(quota, { isWhole }) {
-  if (!quota) return unknown(isWhole ? "none" : "unknown");
+  if (!quota) return isWhole ? null : unknown();
 
   const use = `${count(quota.counter)} of ${plural(quota.max_leases, "lease")}`;
   return h("a", { class: "num", href: href("quotas") }, use);

@@ -5,6 +5,7 @@ import { h } from "../dom.js";
 import { parseTime, plural } from "../format.js";
 import { icon, panel, when } from "../parts.js";
 import * as who from "../who.js";
+import { targetError } from "../wording.js";
 
 // load returns what is known of a lease as {found, warning}. found is null if nothing is, or if this node or token has no history.
 export async function load(id, signal) {
@@ -34,12 +35,12 @@ const bad = new Set(["revoke_failed", "irrevocable", "forgotten"]);
 
 function detail(e) {
   switch (e.type) {
-    case "issued": return who.name(e.requester) ? ["to ", h("span", { class: "breaks" }, who.inFull(e.requester))] : null;
+    case "issued": return e.requester ? ["to ", h("span", { class: "breaks" }, who.inFull(e.requester))] : null;
     case "renewed": return e.renewals ? plural(e.renewals, "renewal") : null;
     case "revoking": return why(e.cause);
     case "revoked": return e.attempts ? `after ${plural(e.attempts, "failed attempt")}` : why(e.cause);
     case "forgotten": return "its credential may still exist";
-    default: return e.revoke_error ? h("span", { class: "mono breaks" }, e.revoke_error.replace(/^out of retries: /, "")) : null;
+    default: return e.revoke_error ? h("span", { class: "mono breaks" }, targetError(e.revoke_error)) : null;
   }
 }
 
