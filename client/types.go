@@ -166,6 +166,7 @@ type LeaseInfo struct {
 	TTL        int64      `json:"ttl"`         // whole seconds left, as in LeaseLookup
 	Renewable  bool       `json:"renewable"`
 	Requester  *Requester `json:"requester,omitempty"`
+	Username   string     `json:"username,omitempty"` // the name of its credential at the target
 }
 
 // LeaseCount counts irrevocable leases. The fields LeaseCount and TotalCount both have their total, and Counts has the number for each
@@ -205,6 +206,7 @@ type IrrevocableLease struct {
 	Namespace string     `json:"namespace,omitempty"` // where the lease is, as in GroupStats.Namespace
 	Error     string     `json:"error"`
 	Requester *Requester `json:"requester,omitempty"`
+	Username  string     `json:"username,omitempty"` // the name of its credential at the target
 
 	// Reason is the error with "…" in place of the lease's own names, so that it is the same for all leases that fail
 	// for the same reason.

@@ -95,8 +95,8 @@ type FoundLease struct {
 	MaxExpireTime *time.Time `json:"max_expire_time,omitempty"`
 	LimitedBy     string     `json:"limited_by,omitempty"`
 
-	// The fields below are set only if SearchOptions.Fields names them, and Namespace also by a search with WithChildNamespaces. Nodes
-	// before 0.9.0 do not have them.
+	// The fields below are set only if SearchOptions.Fields names them, Namespace also by a search with WithChildNamespaces, and
+	// Username also by OwnLeases.
 	Namespace string     `json:"namespace,omitempty"` // its full path, or "root"
 	Engine    string     `json:"engine,omitempty"`    // the type of its mount, such as "database"
 	Username  string     `json:"username,omitempty"`  // the name of its credential at the target

@@ -114,6 +114,37 @@ func TestT29_ALoginWithItsNamespaceRevealsNothingOfOthers(t *testing.T) {
 	})
 }
 
+func TestASearchAtATeamsEngineIsEmptyIfThePersonHasNothingThere(t *testing.T) {
+	withCarol(t, feature.Current, func(t *testing.T, r *rig, _ string) {
+		want(t, "the engine", r.root("POST", "team/sys/mounts/orders", `{"type":"fake"}`), 204)
+		if got := r.found("", "mount=orders&"+carol.query()+withChildren); got != nil {
+			t.Errorf("got %q, want none", got)
+		}
+	})
+}
+
+func TestListsNameTheDatabaseUser(t *testing.T) {
+	withCarol(t, feature.Current, func(t *testing.T, r *rig, login string) {
+		want(t, "one attempt", r.root("POST", "sys/mounts/db/tune", `{"revoke_attempts":1}`), 204)
+		id := r.issue("db/creds/app", login, "")
+		field := fmt.Sprintf(`"username":%q`, r.Lease(id).ExternalName())
+		check := func(got reply) {
+			t.Helper()
+			if !strings.Contains(got.text, field) {
+				t.Errorf("got %s, want %s", got.text, field)
+			}
+		}
+
+		check(r.call("GET", "sys/leases/own", login, ""))
+		check(r.root("LIST", "sys/leases/lookup/db/creds/app?details=true&limit=10", ""))
+
+		r.Fake.Inject(fake.Fault{Action: fake.Destroy, Times: 1})
+		r.root("PUT", "sys/leases/revoke/"+id, "")
+		r.Settle()
+		check(r.root("GET", "sys/leases?type=irrevocable", ""))
+	})
+}
+
 func TestOrphansBelowEndOnlyWhereTheCallerMayRevoke(t *testing.T) {
 	withCarol(t, feature.Current, func(t *testing.T, r *rig, login string) {
 		orphan := r.createWith(login, "team/auth/token/create-orphan", "app")

@@ -15,6 +15,7 @@ type IrrevocableLease struct {
 	Accessor  string       // accessor of the mount
 	Error     string       // error of the last attempt
 	From      lease.Origin // who requested it
+	Username  string       // the name of its credential at the target
 	Reason    string       // the error without the lease's ID and its credential's name, so that equal failures have the same text
 }
 
@@ -46,6 +47,7 @@ func (l *Lessor) Irrevocable(namespaces []string, limit int) (list []Irrevocable
 
 	// The error texts are prepared here, outside of the lock.
 	for i, le := range w.leases {
+		w.list[i].Username = le.ExternalName()
 		if le.Ending != nil {
 			w.list[i].Error = le.Ending.Error
 			w.list[i].Reason = reason(le)

@@ -40,23 +40,17 @@ func (l *Lessor) resolveAcross(in []*fsm.Namespace, k Criteria) (map[string]*fsm
 	selections := make(map[string]*fsm.Selection, len(in))
 	var absence error
 
-	for i, ns := range in {
+	for _, ns := range in {
 		var s fsm.Selection
 		var err error
 		var absent bool
 		l.replica.Read(func(v *fsm.View) {
 			s.Criteria, s.Accessor, err = l.resolve(v, ns.ID, k)
-			absent = err != nil && l.namesAbsentMount(v, ns.ID, k)
-
-			// Any name stands for a login above. One that finds nothing must not hide that its own namespace has no such method.
-			isAbove := s.Criteria.LoginNamespace != "" && s.Criteria.LoginNamespace != lease.NamespaceName(ns.Path)
-			if err == nil && i > 0 && isAbove {
-				absent = !v.MayHaveLeases(ns.ID, &s.Criteria)
-			}
+			absent = err != nil && l.mayBeElsewhere(v, ns.ID, k)
 		})
 
 		switch {
-		case err == nil && !absent:
+		case err == nil:
 			selections[ns.ID] = &s
 		case !absent:
 			return nil, err
@@ -71,10 +65,13 @@ func (l *Lessor) resolveAcross(in []*fsm.Namespace, k Criteria) (map[string]*fsm
 	return selections, nil
 }
 
-// namesAbsentMount reports whether criteria name a mount or an auth method that a namespace does not have.
-func (l *Lessor) namesAbsentMount(v *fsm.View, ns string, k Criteria) bool {
+// mayBeElsewhere reports whether criteria name a mount or an auth method that a namespace does not have, and another may.
+func (l *Lessor) mayBeElsewhere(v *fsm.View, ns string, k Criteria) bool {
 	names := l.router.NamesIn(v, ns)
-	return (k.Mount != "" && names.Mount(k.Mount) == nil) || (k.Auth != "" && names.LoginAt(names.CutHome(k.Auth)) == lease.Login{})
+	if home, login := names.CutHome(k.Auth); k.Auth != "" && names.LoginAt(home, login) == (lease.Login{}) {
+		return home == ""
+	}
+	return k.Mount != "" && names.Mount(k.Mount) == nil
 }
 
 // byNamespace fills the page from one namespace after the other, each in the order of its IDs.

@@ -100,7 +100,7 @@ func (h *leaseHandlers) listIrrevocable(c route.Call) (route.Response, error) {
 
 		page.Leases = append(page.Leases, client.IrrevocableLease{
 			LeaseID: l.LeaseID, MountID: l.Accessor, Namespace: paths[l.Namespace],
-			Error: l.Error, Reason: l.Reason, Requester: describe.Requester(l.From),
+			Error: l.Error, Reason: l.Reason, Requester: describe.Requester(l.From), Username: l.Username,
 		})
 	}
 	page.Mounts = h.mountHealth(c, found)

@@ -150,7 +150,7 @@ func (h *leaseHandlers) keyInfo(c route.Call, keys []string) map[string]client.L
 
 		l := describeLease(found, c.Now())
 		info[key] = client.LeaseInfo{Status: l.Status, IssueTime: l.IssueTime,
-			ExpireTime: l.ExpireTime, TTL: l.TTL, Renewable: l.Renewable, Requester: l.Requester}
+			ExpireTime: l.ExpireTime, TTL: l.TTL, Renewable: l.Renewable, Requester: l.Requester, Username: l.Username}
 	}
 	return info
 }

@@ -42,6 +42,7 @@ func (h *ownHandlers) listLeases(c route.Call) (route.Response, error) {
 	page := client.FoundLeases{Leases: make([]client.FoundLease, len(found.Leases)), Next: found.Next}
 	for i := range found.Leases {
 		page.Leases[i] = *describeFound(&found.Leases[i], c.Now())
+		page.Leases[i].Username = found.Leases[i].Lease.ExternalName()
 	}
 	return route.Response{Data: page, MountType: route.SystemType}, nil
 }

@@ -1,12 +1,9 @@
 // How a list names a lease: by its holder, its role and its user at the target. The ID only stands in where there is no such user.
 
-import { capabilities, data } from "./api.js";
 import { h, keep } from "./dom.js";
 import { icon, toast } from "./parts.js";
 import { href } from "./routes.js";
 import * as who from "./who.js";
-
-const searchPath = "sys/leases/search";
 
 // shortID returns a lease ID, or its last segment, with the hash of a token cut short.
 export const shortID = (id) => id.replace(/(^|\/)(h?[0-9a-f]{8})[0-9a-f]{32,}(\.\w+)?$/, "$1$2…");
@@ -41,13 +38,4 @@ export function leaseName(lease, namespace, shownID = lease.id) {
 
   return h("div", { class: "lease-name" },
     h("a", { href: href("lease", lease.id, {}, namespace) }, h("span", { class: "name" }, who.title(lease))), detail);
-}
-
-// usernames returns the users of the leases that a search finds, by ID, for the lists that lack them. It is empty without the permission.
-export async function usernames(query, signal) {
-  const may = await capabilities([searchPath], signal);
-  if (!may(searchPath, "read", "sudo")) return new Map();
-
-  const found = await data("GET", searchPath, { query: { ...query, fields: "id,username" }, accept: [400, 403], signal });
-  return new Map(found?.leases?.map((lease) => [lease.id, lease.username]));
 }

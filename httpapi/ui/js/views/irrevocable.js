@@ -5,7 +5,7 @@ import { call, capabilities, data, dataAndWarning } from "../api.js";
 import { h } from "../dom.js";
 import { count, plural } from "../format.js";
 import { giveUp } from "../giveup.js";
-import { leaseName, usernames } from "../leasename.js";
+import { leaseName } from "../leasename.js";
 import { redraw, refresh } from "../live.js";
 import * as namespaces from "../namespaces.js";
 import { note } from "../notes.js";
@@ -16,7 +16,6 @@ import { irrevocableIn, places } from "./attention.js";
 import { engines, stuck } from "./engines.js";
 
 const page = 500; // leases that are requested
-const mostUsers = 2000; // leases whose users are requested; they come in another order
 const rows = 10; // initially shown per group
 const most = 20; // maximum number of groups
 
@@ -37,8 +36,7 @@ export async function load(place, signal) {
     counts(signal),
   ]);
 
-  const users = list?.leases?.length ? await usernames({ status: "irrevocable", limit: mostUsers }, signal) : null;
-  const groups = grouped(list?.leases?.map((lease) => ({ ...lease, username: users.get(lease.lease_id) })) ?? []);
+  const groups = grouped(list?.leases ?? []);
   const mountOf = finder(mounts);
   for (const group of groups) group.path = list.mounts?.[group.mount]?.path || mountOf(group.leases[0].lease_id) || "";
 

@@ -5,7 +5,7 @@ import * as charts from "../charts.js";
 import { h } from "../dom.js";
 import { exportButton } from "../export.js";
 import { count, parseTime, plural } from "../format.js";
-import { leaseName, usernames } from "../leasename.js";
+import { leaseName } from "../leasename.js";
 import { filterField, pager } from "../lists.js";
 import { note } from "../notes.js";
 import { badge, body, button, empty, endOf, icon, lacks, when, why } from "../parts.js";
@@ -46,12 +46,9 @@ export async function load(place, signal) {
   ]);
 
   const level = rows(stats.found, list.found, filter);
-  const first = level.rows.find((row) => row.info);
-  const users = first && await usernames({ prefix, after: justBefore(prefix + first.key), limit: page }, signal);
-
   const teams = place.query.after ? [] : below?.teams.filter((team) => team.path.split("/").at(-1).startsWith(filter)) ?? [];
   const counted = below?.stats.include_child_namespaces ? below.stats : stats.found;
-  return { ...level, users, teams, stats: counted, own: stats.found.total, warning: stats.warning || list.warning };
+  return { ...level, teams, stats: counted, own: stats.found.total, warning: stats.warning || list.warning };
 }
 
 // justBefore returns a text that sorts directly before a filter, so that a page after it begins with the filter's first match.
@@ -182,12 +179,12 @@ function nothing(stats, place) {
   return empty("No leases yet", "Each login and each request for a credential creates one, and it appears here.");
 }
 
-function table({ rows: list, users }, place) {
+function table({ rows: list }, place) {
   return h("div", { class: "scroll", key: "table" }, h("table", { class: "leases" },
     h("caption", { class: "hidden" }, `Below ${place.rest ? `${place.rest}/` : "the root"}`),
     h("thead", null, h("tr", null,
       h("th", { scope: "col" }, "Name"), h("th", { scope: "col" }, "Status"), search.issued(place), search.ends(place))),
-    h("tbody", null, list.map((row) => (row.key.endsWith("/") ? folder(row, place) : leaf(row, place, users))))));
+    h("tbody", null, list.map((row) => (row.key.endsWith("/") ? folder(row, place) : leaf(row, place))))));
 }
 
 const join = (place, key) => (place.rest ? `${place.rest}/${key}` : key);
@@ -202,11 +199,11 @@ function folder({ key, counts }, place) {
     h("td", { class: "num" }, counts ? when(parseTime(counts.next_expiry), { none: "", coming: true }) : ""));
 }
 
-function leaf({ key, info }, place, users) {
+function leaf({ key, info }, place) {
   const id = join(place, key);
 
   return h("tr", { key, "data-lease": id },
-    h("th", { scope: "row" }, leaseName({ id, requester: info?.requester, username: users?.get(id) }, place.namespace, key)),
+    h("th", { scope: "row" }, leaseName({ id, requester: info?.requester, username: info?.username }, place.namespace, key)),
     h("td", null, info ? badge(info.status) : null),
     h("td", { class: "num drop" }, info ? when(parseTime(info.issue_time)) : ""),
     h("td", { class: "num" }, info ? endOf(info) : ""));

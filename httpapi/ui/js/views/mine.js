@@ -135,7 +135,7 @@ function lease(held, may, namespace) {
   return h("li", { key: held.id, "data-lease": held.id },
     h("div", null,
       h("span", { class: "breaks" }, h("strong", null, who.title({ ...held, requester: null })), " ",
-        h("span", { class: "mono quiet" }, shortID(last(held.id)))),
+        h("span", { class: "mono quiet" }, held.username ?? shortID(last(held.id)))),
       h("span", { class: "sub quiet" }, ends(held))),
     h("div", { class: "actions" },
       button("Renew", { key: "renew", reason: cannotRenew, click: () => renew(held.id, pathFor("renew"), namespace) }),
