@@ -123,6 +123,28 @@ func TestASearchAtATeamsEngineIsEmptyIfThePersonHasNothingThere(t *testing.T) {
 	})
 }
 
+func TestARevocationSaysIfItLeavesAPersonTheirLoginOrLeasesBelow(t *testing.T) {
+	const ofLogin, ofLeases = "logs in above this namespace", "has leases in those below too"
+	for _, tt := range []struct{ namespace, more, note string }{
+		{"", `,"mount":"db"`, ofLeases},
+		{"team/", "", ofLogin},
+		{"team/", `,"auth":"root/auth/corp"`, ""},
+		{"", "", ""},
+	} {
+		withCarol(t, feature.Current, func(t *testing.T, r *rig, login string) {
+			r.issue("db/creds/app", login, "")
+			r.issue("team/db/creds/app", login, "")
+
+			for _, path := range []string{"sys/leases/preview", "sys/leases/revoke-search"} {
+				got := notCovered(r.root("POST", tt.namespace+path, `{"display_name":"corp-carol"`+tt.more+`}`))
+				if !strings.Contains(got, tt.note) || (got == "") != (tt.note == "") {
+					t.Errorf("%s%s with %q: got the note %q, want %q", tt.namespace, path, tt.more, got, tt.note)
+				}
+			}
+		})
+	}
+}
+
 func TestListsNameTheDatabaseUser(t *testing.T) {
 	withCarol(t, feature.Current, func(t *testing.T, r *rig, login string) {
 		want(t, "one attempt", r.root("POST", "sys/mounts/db/tune", `{"revoke_attempts":1}`), 204)

@@ -43,6 +43,10 @@ func (p *pipeline) preview(c *call, of lessor.Criteria) (route.Response, error) 
 	if found.OrphansLeftOut {
 		c.tellNotCovered(orphansLeftOut)
 	}
+	for _, note := range p.lessor.LeftToHolder(c.ns.ID, of) {
+		c.tellNotCovered(note)
+	}
+
 	c.tellNoneFound(found.Leases == 0)
 	c.tellCriteria(of)
 	c.tellOutlasting(p.lessor.Outlasting(c.ns.ID, of))

@@ -39,6 +39,7 @@ func (h *leaseHandlers) revokeFound(c route.Call) (route.Response, error) {
 
 	how.CoversOrphansIn = c.CheckOrphansIn
 	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, k))
+	left := h.lessor.LeftToHolder(c.Namespace().ID, k)
 	job, err := h.lessor.RevokeFound(c.Context(), c.Namespace().ID, k, displayOf(k), how)
 	c.TellCriteria(k)
 
@@ -46,11 +47,22 @@ func (h *leaseHandlers) revokeFound(c route.Call) (route.Response, error) {
 		route.TellNoneRevoked(c)
 	}
 
-	// Even a revocation that includes orphans misses one that is created at the same moment, in a namespace that had none.
-	if job != 0 && h.lessor.MayHaveOrphans(c.Context(), c.Namespace().ID, k) {
-		c.TellNotCovered("orphan tokens of this holder stay valid, with their leases: a preview lists them, and -include-orphans ends them")
+	if job != 0 {
+		h.tellLeftToHolder(c, k, left)
 	}
 	return route.Revoked(c, job, how.Sync, err)
+}
+
+// tellLeftToHolder says what a revocation has left to its holder. notes are those of Lessor.LeftToHolder.
+func (h *leaseHandlers) tellLeftToHolder(c route.Call, k lessor.Criteria, notes []string) {
+	for _, note := range notes {
+		c.TellNotCovered(note)
+	}
+
+	// Even a revocation that includes orphans misses one that is created at the same moment, in a namespace that had none.
+	if h.lessor.MayHaveOrphans(c.Context(), c.Namespace().ID, k) {
+		c.TellNotCovered("orphan tokens of this holder stay valid, with their leases: a preview lists them, and -include-orphans ends them")
+	}
 }
 
 // displayOf describes criteria as the parameters that were given, such as "mount=database role=reader".
