@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/lease/spelling"
 	"github.com/leasehold/leasehold/internal/leasetable"
 )
 
@@ -46,7 +48,9 @@ func searchPast(cmd *cobra.Command, c *client.Client, out *kit.Output, at string
 	var found []client.FoundLease
 	count := 0
 
-	for page, err := range (&pastSearch{c: c, out: out, which: which, username: how.Username}).pages(cmd.Context(), at) {
+	search := &pastSearch{c: c, which: which, username: how.Username}
+	search.explain = func(instant time.Time, historyLeftOut bool) { explainPast(out, instant, historyLeftOut) }
+	for page, err := range search.pages(cmd.Context(), at) {
 		if err != nil {
 			return file.failed(kit.Failed(olderNode(err), "searching the leases that existed at %s", at))
 		}
@@ -71,11 +75,41 @@ func searchPast(cmd *cobra.Command, c *client.Client, out *kit.Output, at string
 		}
 	}
 
+	if count == 0 && which.DisplayName != "" {
+		defer suggestPastNames(cmd.Context(), c, out, at, which)
+	}
+
 	// A file without leases still gets its titles.
 	if out.Format() == kit.FormatCSV {
 		return file.write(nil)
 	}
 	return printPast(out, found)
+}
+
+// suggestPastNames prints the holders of a time whose names resemble one that has found nothing. Auditors ask about people who have left,
+// and whom a preview no longer knows. It is advice, so it ignores failures.
+func suggestPastNames(ctx context.Context, c *client.Client, out *kit.Output, at string, which client.Search) {
+	const mostLeases, mostNames = 10_000, 5
+
+	sought := which.DisplayName
+	which.DisplayName = ""
+	others := &pastSearch{c: c.WithResponseCheck(nil), which: which, explain: func(time.Time, bool) {}}
+
+	var names []string
+	for page, err := range others.pages(ctx, at) {
+		if err != nil || len(names) >= mostLeases {
+			break
+		}
+		for _, l := range page {
+			names = append(names, kit.HolderName(l.Requester))
+		}
+	}
+
+	fmt.Fprintf(out.Stderr, "No lease that meets the criteria had exactly the display name %s.\n", charset.Escape(sought))
+	slices.Sort(names)
+	if nearest := spelling.People(sought, slices.Compact(names), mostNames); len(nearest) > 0 {
+		fmt.Fprintln(out.Stderr, "The nearest that had leases then:", charset.Escape(strings.Join(nearest, ", ")))
+	}
 }
 
 func rowsOf(columns leasetable.Choice, leases []client.FoundLease) [][]string {
@@ -104,7 +138,7 @@ func printPast(out *kit.Output, found []client.FoundLease) error {
 // pastSearch joins the leases that exist with those in the history.
 type pastSearch struct {
 	c        *client.Client
-	out      *kit.Output
+	explain  func(at time.Time, historyLeftOut bool) // is called before the first page
 	which    client.Search
 	username string
 	noMount  error // the refusal of the search, if its mount does not exist now
@@ -148,11 +182,11 @@ func (s *pastSearch) pages(ctx context.Context, at string) iter.Seq2[[]client.Fo
 	}
 }
 
-// explain says how the time was understood, and what the lists cannot know.
-func (s *pastSearch) explain(at time.Time, historyLeftOut bool) {
-	fmt.Fprintf(s.out.Stderr, "These existed at %s, except in namespaces that were deleted since.\n", at.Local().Format(time.RFC3339))
+// explainPast says how the time was understood, and what the lists cannot know.
+func explainPast(out *kit.Output, at time.Time, historyLeftOut bool) {
+	fmt.Fprintf(out.Stderr, "These existed at %s, except in namespaces that were deleted since.\n", at.Local().Format(time.RFC3339))
 	if historyLeftOut {
-		fmt.Fprintln(s.out.Stderr, "Note: of a namespace that was left out, the list may still have the leases that are not gone yet.")
+		fmt.Fprintln(out.Stderr, "Note: of a namespace that was left out, the list may still have the leases that are not gone yet.")
 	}
 }
 
