@@ -33,8 +33,11 @@ export function subjects(found, namespace) {
   return h("dl", { class: "facts preview", key: "subjects" },
     fact("Who", groups(holders(found, namespace), found.owners.length)),
     found.tokens?.length ? fact("With", groups(found.tokens.map((g) => ({ text: g.key, total: g.total })))) : null,
-    fact("What", groups(found.mounts.map((m) => ({ text: leasedAt(m, found.roles), total: m.total })))));
+    fact("What", groups(secretsFirst(found.mounts).map((m) => ({ text: leasedAt(m, found.roles), total: m.total })))));
 }
+
+// secretsFirst puts the mounts of tokens last, so that they do not push a database out of a short list.
+const secretsFirst = (mounts) => [...mounts].sort((a, b) => a.key.startsWith("auth/") - b.key.startsWith("auth/"));
 
 // holders returns the groups of holders. Where all logins of a method have one name, their roles take its place.
 function holders({ owners, logins = [] }, namespace) {

@@ -68,6 +68,28 @@ func TestWhoHadAccessAtATimeIsAnsweredAsByTheCommandLine(t *testing.T) {
 	p.until("the lease of the disabled mount", fmt.Sprintf("%s === %q", found, ofRetired))
 }
 
+func TestThePastKnowsThePersonWhoHasLeftByTheirShortName(t *testing.T) {
+	team(t, "left", "db")
+	ask(t, 204, "POST", "left/sys/auth/userpass", `{"type":"userpass"}`)
+	ann := logInByPassword(t, "left/", "ann", `path "*" { capabilities = ["create", "update"] }`)
+	id := issueAs(t, ann, "left/db/app", "30m")
+
+	lookup, _ := ask(t, 200, "PUT", "left/sys/leases/lookup", fmt.Sprintf(`{"lease_id":%q}`, id))["data"].(map[string]any)
+	ask(t, 204, "PUT", "left/sys/leases/revoke-search", `{"display_name":"userpass-ann","sync":true}`)
+	address := func(name string) string {
+		return "leases?" + url.Values{"namespace": {"left"}, "existed_at": {fmt.Sprint(lookup["issue_time"])}, "display_name": {name},
+			"q": {name}}.Encode()
+	}
+
+	p := newTab(t, cluster.Nodes[0])
+	p.logIn(cluster.Token)
+	p.goTo(address("Ann"))
+	p.sees("2 leases existed on", id)
+
+	p.goTo(address("an"))
+	p.sees("Who do you mean?", "had exactly this name", "userpass-ann")
+}
+
 func TestTheQuestionAboutThePastIsRefusedAsByTheCommandLine(t *testing.T) {
 	team(t, "asked", "db")
 	id := issue(t, "asked/db/app", "1h")
@@ -94,6 +116,7 @@ func TestTheQuestionAboutThePastIsRefusedAsByTheCommandLine(t *testing.T) {
 
 	// A time without a zone is that of the browser, and the address gets the zone.
 	p.goTo("leases?namespace=asked")
+	p.until("the page without filters", `!document.querySelector(".chips, .state.failed")`)
 	p.press("main", "Who had access …")
 	p.typeInto("dialog input", "2001-01-01 14:00"+kb.Enter)
 	p.until("that time in the address", `Date.parse(new URLSearchParams(location.hash).get("existed_at")) === +new Date(2001, 0, 1, 14) &&

@@ -89,8 +89,29 @@ async function findPast(place, signal) {
   }
 
   found.rows = found.rows.slice(0, shownOfPast);
+  if (!found.rows.length && place.query.display_name) found.similar = await similarNamesThen(place, found.existedAt, signal);
+
   keptPast = { place, found };
   return found;
+}
+
+// similarNamesThen is similarNames for a time in the past. Auditors ask about people who have left, whom no statistics name any more.
+async function similarNamesThen(place, existed_at, signal) {
+  const { display_name, ...others } = criteria.parameters(place);
+  const holders = new Map();
+  let looked = 0;
+
+  for await (const { leases } of past.pages({ ...others, existed_at }, { signal })) {
+    for (const lease of leases) holders.set(lease.requester?.holder ?? "", who.holderOf(lease.requester));
+    looked += leases.length;
+    if (looked >= counted) break;
+  }
+
+  const sought = display_name.toLowerCase();
+  const names = containing([...holders.keys()], display_name);
+  const meant = names.filter((name) => isNameOf(sought, name, holders.get(name)));
+  const isWhole = looked < counted;
+  return { names: names.slice(0, suggested), isWhole, meant: isWhole && meant.length === 1 ? meant[0] : "" };
 }
 
 // previewOfHolder returns what the server knows to be left of a holder. It returns null if their login is above the namespace of the page.
@@ -178,8 +199,7 @@ async function similarNames(place, { auth, display_name }, signal) {
   }
 
   const sought = display_name.toLowerCase();
-  const containing = groups.map((group) => group.key).filter((name) => name !== display_name && name.toLowerCase().includes(sought));
-  const names = [...new Set(containing)].sort((a, b) => endsWithName(b, sought) - endsWithName(a, sought) || a.length - b.length);
+  const names = containing(groups.map((group) => group.key), display_name);
   if (names.length) {
     return { names: names.slice(0, suggested), isWhole, meant: isWhole ? await onlyNameOf(sought, names, signal) : "" };
   }
@@ -206,6 +226,16 @@ const spellings = (name) => [name.toLowerCase(), name.toLowerCase().replace(/@.*
 
 const endsWithName = (displayName, person) => spellings(displayName).some((text) => text === person || text.endsWith(`-${person}`));
 
+// isNameOf reports whether the display name of a holder stands for a person, whose name is in lower case.
+const isNameOf = (person, displayName, holder) => [displayName.toLowerCase(), ...spellings(who.shortName(holder))].includes(person);
+
+// containing returns the other display names that contain a typed one, in any case, the likeliest first.
+function containing(displayNames, typed) {
+  const sought = typed.toLowerCase();
+  const names = new Set(displayNames.filter((name) => name !== typed && name.toLowerCase().includes(sought)));
+  return [...names].sort((a, b) => endsWithName(b, sought) - endsWithName(a, sought) || a.length - b.length);
+}
+
 // onlyNameOf returns the one display name that stands for a person, or "" if there is none or more than one. "userpass-mary-ann" is not
 // ann's, and only a lease tells which part of it is the path of the auth method.
 async function onlyNameOf(person, names, signal) {
@@ -214,8 +244,7 @@ async function onlyNameOf(person, names, signal) {
 
   const query = { display_name: candidates[0], limit: 1, include_child_namespaces: true };
   const { found } = await dataAndWarning("GET", "sys/leases/search", { query, signal });
-  const holder = who.shortName(who.holderOf(found?.leases[0]?.requester));
-  return [candidates[0].toLowerCase(), ...spellings(holder)].includes(person) ? candidates[0] : "";
+  return isNameOf(person, candidates[0], who.holderOf(found?.leases[0]?.requester)) ? candidates[0] : "";
 }
 
 // countMatches returns how the matches of a search can be revoked: {offers, isWhole, may}. isWhole means that all were counted. may reports

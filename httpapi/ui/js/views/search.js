@@ -60,7 +60,7 @@ function fromAbove({ namespace, query }, widest) {
     h("a", { href: href("leases", "", { ...query, after: "" }, widest) }, `Search from ${namespaces.name(widest)}`));
 }
 
-function nothing({ next, similar, logins, warning }, place) {
+function nothing({ next, similar, logins, warning, existedAt }, place) {
   if (next) return empty("Nothing found yet", "No index covers this search, so the leases are scanned in batches.");
   if (place.query.after) return empty("Nothing more", "There are no more results on this page.");
 
@@ -72,8 +72,9 @@ function nothing({ next, similar, logins, warning }, place) {
   const otherLogins = logins.filter((login) => !names.includes(login.replaceAll("/", "-")));
   const whole = "Not all names could be compared, so type the whole display name, such as oidc-sam@example.com.";
 
-  return empty(names.length || logins.length ? "Who do you mean?" : "No match", `${none} has exactly this name.`,
-    choices("The nearest display names that have leases: ", names, (name) => criteria.changed(place, { display_name: name })),
+  const [has, have] = existedAt ? ["had", "had"] : ["has", "have"];
+  return empty(names.length || logins.length ? "Who do you mean?" : "No match", `${none} ${has} exactly this name.`,
+    choices(`The nearest display names that ${have} leases: `, names, (name) => criteria.changed(place, { display_name: name })),
     choices("Logins that have leases: ", otherLogins, (auth) => href("leases", "", { auth })),
     similar && !similar.isWhole ? h("p", null, whole) : null);
 }
