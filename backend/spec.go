@@ -152,6 +152,9 @@ type Auth struct {
 	RevokesOnDelete bool
 	// ClientCerts means that logins need the client's certificate, so listeners ask for one while such a mount exists.
 	ClientCerts bool
+	// FoldsDisplayNames means that the display names of tokens are lease.MethodName, a dash, and their role as lease.FoldName writes
+	// it. Searches then find them in any case.
+	FoldsDisplayNames bool
 	// LocksOut means that the method follows the options of a mount that begin with "lockout_".
 	LocksOut bool
 }

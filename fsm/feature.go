@@ -28,10 +28,10 @@ func LevelOf(cmd Command) uint32 {
 	if m, ok := cmd.(*command.OpenJob); ok && (namesHolder(m.Selector.GetCriteria()) || m.Selector.GetOrphans() != nil) {
 		return feature.Holders
 	}
-	if m, ok := cmd.(*command.CreateToken); ok && (m.Creator != "" || m.Token.GetHolder() != nil) {
+	if m, ok := cmd.(*command.CreateToken); ok && (m.Creator != "" || hasHolder(m.Token)) {
 		return feature.Holders
 	}
-	if m, ok := cmd.(*command.Init); ok && m.Root.GetHolder() != nil {
+	if m, ok := cmd.(*command.Init); ok && hasHolder(m.Root) {
 		return feature.Holders
 	}
 	if m, ok := cmd.(*command.PutQuota); ok && (m.Kind == uint32(Storage) || m.MaxBytes != 0) {
@@ -90,6 +90,9 @@ func LevelOf(cmd Command) uint32 {
 
 // namesHolder reports whether criteria have a field of feature.Holders.
 func namesHolder(k *command.Criteria) bool { return k.GetReach() != 0 || k.GetAuthNamespace() != "" }
+
+// hasHolder reports whether a token has a field of feature.Holders.
+func hasHolder(t *command.Token) bool { return t.GetHolder() != nil || t.GetExactName() }
 
 // raiseLevel raises the feature level. It never lowers it.
 func (c *core) raiseLevel(level uint32) {

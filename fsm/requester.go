@@ -60,7 +60,7 @@ func (c *core) requester(l *lease.Lease) lease.Requester {
 		}
 	}
 	if c.level >= feature.Holders {
-		who.Inherited, who.Orphan, who.ExactName = t.Holder.Value(), c.outlivesHolder(t), c.hasExactName(tokenLease)
+		who.Inherited, who.Orphan, who.ExactName = t.Holder.Value(), c.outlivesHolder(t), t.ExactName
 	}
 	return who
 }

@@ -43,15 +43,6 @@ func (c *core) describeToken(t *lease.Token) lease.Requester {
 	return c.requester(c.leases.Get(t.LeaseID).Lease)
 }
 
-// hasExactName returns Holder.ExactName for the token of a lease, which may be nil.
-func (c *core) hasExactName(tokenLease *lease.Lease) bool {
-	if tokenLease == nil {
-		return false
-	}
-	m, ok := c.mounts.Get(tokenLease.MountID)
-	return ok && !c.isTokenMount(m) && !lease.FoldsDisplayNames(m.Type)
-}
-
 // outlivesHolder returns Requester.Orphan for a token, which may be nil.
 func (c *core) outlivesHolder(t *lease.Token) bool {
 	if t == nil || t.Holder.IsZero() {

@@ -103,7 +103,7 @@ func TestAnOrphanNeedsAValidCreator(t *testing.T) {
 func TestANameInAnotherCaseIsAnotherHolder(t *testing.T) {
 	w := annsWorld(t, feature.Holders)
 	login := loginOfCI("ci", "", loginMount)
-	login.Token.DisplayName = "up-ci"
+	login.Token.DisplayName, login.Token.ExactName = "up-ci", true
 	w.must(login)
 	w.token("its-child", "ci", time.Hour)
 	w.issue("locks/own", "ci", time.Hour)

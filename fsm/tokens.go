@@ -23,6 +23,7 @@ func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
 	t.RevokedBy = 0
 	t.OrphansChildren = false
 	t.InQuotas = t.InQuotas && t.Wrapping() && c.level >= feature.WrapsInQuotas
+	t.ExactName = t.ExactName && c.level >= feature.Holders
 	c.inheritLogin(t)
 	t.Identity = c.identityOf(t, m.MountId)
 

@@ -6958,6 +6958,7 @@ type Token struct {
 	Groups          *TokenGroups           `protobuf:"bytes,24,opt,name=groups,proto3" json:"groups,omitempty"`                         // level 13
 	InQuotas        bool                   `protobuf:"varint,25,opt,name=in_quotas,json=inQuotas,proto3" json:"in_quotas,omitempty"`    // a wrapping token that lease quotas count; level 15
 	Holder          *Holder                `protobuf:"bytes,26,opt,name=holder,proto3" json:"holder,omitempty"`                         // inherited from its parent or its creator; level 16
+	ExactName       bool                   `protobuf:"varint,27,opt,name=exact_name,json=exactName,proto3" json:"exact_name,omitempty"` // of a login's own token: as in Holder; level 16
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -7172,6 +7173,13 @@ func (x *Token) GetHolder() *Holder {
 		return x.Holder
 	}
 	return nil
+}
+
+func (x *Token) GetExactName() bool {
+	if x != nil {
+		return x.ExactName
+	}
+	return false
 }
 
 // TokenGroups has the groups of a login that its role has mapped, and the policies that they granted.
@@ -9887,7 +9895,7 @@ const file_command_proto_rawDesc = "" +
 	"connection\".\n" +
 	"\x04Pair\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xc4\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xe3\x06\n" +
 	"\x05Token\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\tR\x04hash\x12\x1a\n" +
 	"\baccessor\x18\x02 \x01(\tR\baccessor\x12\x1c\n" +
@@ -9918,7 +9926,9 @@ const file_command_proto_rawDesc = "" +
 	"\bidentity\x18\x17 \x01(\v2 .leasehold.command.TokenIdentityR\bidentity\x126\n" +
 	"\x06groups\x18\x18 \x01(\v2\x1e.leasehold.command.TokenGroupsR\x06groups\x12\x1b\n" +
 	"\tin_quotas\x18\x19 \x01(\bR\binQuotas\x121\n" +
-	"\x06holder\x18\x1a \x01(\v2\x19.leasehold.command.HolderR\x06holder\"?\n" +
+	"\x06holder\x18\x1a \x01(\v2\x19.leasehold.command.HolderR\x06holder\x12\x1d\n" +
+	"\n" +
+	"exact_name\x18\x1b \x01(\bR\texactName\"?\n" +
 	"\vTokenGroups\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x1a\n" +
 	"\bpolicies\x18\x02 \x03(\tR\bpolicies\"\xa7\x01\n" +

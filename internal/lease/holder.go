@@ -73,10 +73,6 @@ func Spellings(name string) iter.Seq[string] {
 	}
 }
 
-// FoldsDisplayNames reports whether the logins of a type of auth method get display names that end in the user's name in lower case. Other
-// methods use text that they do not fold, such as the claims of a JWT.
-func FoldsDisplayNames(mountType string) bool { return mountType == "userpass" }
-
 // MethodName returns how the display names of logins spell the path of their auth method: "corp-eu" for "auth/corp/eu/".
 func MethodName(path string) string {
 	return strings.ReplaceAll(strings.Trim(strings.TrimPrefix(path, "auth/"), "/"), "/", "-")

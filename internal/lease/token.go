@@ -36,6 +36,7 @@ type Token struct {
 	Renewable       bool
 	OrphansChildren bool  // it is revoked, and its children remain valid as orphans (revoke-orphan)
 	InQuotas        bool  // it wraps its creator's own data, and so counts in lease quotas, unlike other wrapping tokens
+	ExactName       bool  // it is the token of a login, whose Holder has ExactName
 	LoginAbove      uint8 // by how many segments the namespace of Login is above Namespace
 	NumUses         int   // the uses that are left; 0 for unlimited, SpentUses if none is left
 	// BoundCIDRs are the networks from which the token may be used. An empty list allows all.

@@ -86,7 +86,7 @@ func (n Names) ownLogin(name string) lease.Login {
 
 // isBelow reports whether the namespace is below the one with a lease.NamespaceName.
 func (n Names) isBelow(name string) bool {
-	return slices.ContainsFunc(n.v.NamespacesAbove(n.ns), func(id string) bool { return Names{n.v, id}.Namespace() == name })
+	return slices.ContainsFunc(n.v.NamespacesAbove(n.ns), func(id string) bool { return n.in(id).Namespace() == name })
 }
 
 // authPath returns a name with "auth/" before it, and without a slash at its end.
@@ -108,7 +108,7 @@ func (n Names) LoginPath(name string) string {
 	return strings.TrimPrefix(authPath(name), mounts.AuthPath)
 }
 
-// DisplayName returns a display name in the spelling that the logins of this namespace have: see lease.FoldsDisplayNames.
+// DisplayName returns a display name in the spelling that the logins of this namespace have: see FoldsDisplayNames in package backend.
 func (n Names) DisplayName(name string) string {
 	if lease.FoldName(name) == name {
 		return name
@@ -120,7 +120,7 @@ func (n Names) DisplayName(name string) string {
 		method := lease.MethodName(m.Path) + "-"
 		if user, ok := strings.CutPrefix(name, method); ok && strings.HasPrefix(m.Path, mounts.AuthPath) && len(method) > longest {
 			stored, longest = name, len(method)
-			if lease.FoldsDisplayNames(m.Type) {
+			if b := n.backends.Of(m); b != nil && b.Auth != nil && b.Auth.FoldsDisplayNames {
 				stored = method + lease.FoldName(user)
 			}
 		}
@@ -133,7 +133,7 @@ func (n Names) DisplayName(name string) string {
 func (n Names) HolderName(name string) string {
 	name = n.DisplayName(name)
 	for _, id := range n.v.NamespacesAbove(n.ns) {
-		name = Names{n.v, id}.DisplayName(name)
+		name = n.in(id).DisplayName(name)
 	}
 	return name
 }

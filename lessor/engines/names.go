@@ -3,6 +3,7 @@ package engines
 import (
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -10,12 +11,16 @@ import (
 // Names converts the names that callers write to those that the mounts of a namespace store. Both the selection of leases by a name and the
 // policies that restrict it use the result, so that they agree on what a name means. It is valid as long as its view.
 type Names struct {
-	v  *fsm.View
-	ns string // the ID of the namespace
+	v        *fsm.View
+	ns       string // the ID of the namespace
+	backends backend.Registry
 }
 
 // NamesIn returns the Names of a namespace.
-func (r *Router) NamesIn(v *fsm.View, ns string) Names { return Names{v, ns} }
+func (r *Router) NamesIn(v *fsm.View, ns string) Names { return Names{v, ns, r.backends} }
+
+// in returns the Names of another namespace.
+func (n Names) in(ns string) Names { return Names{n.v, ns, n.backends} }
 
 // ReadNames calls fn with the Names of a namespace in the current state.
 func (r *Router) ReadNames(ns string, fn func(Names)) {
@@ -75,7 +80,7 @@ func (n Names) Prefix(prefix string) string {
 // QuotaPath converts the path of a quota as Prefix converts a prefix. The path may begin with that of a namespace.
 func (n Names) QuotaPath(path string) string {
 	ns, rest := n.v.NamespaceAt(nil, strings.Trim(path, "/"))
-	return strings.Trim(ns.Path+Names{n.v, ns.ID}.Prefix(rest), "/")
+	return strings.Trim(ns.Path+n.in(ns.ID).Prefix(rest), "/")
 }
 
 // Role returns the name of a role as its leases have it. mount and prefix, which may be "", say where those leases are. Without a mount,

@@ -88,6 +88,9 @@ func (s *Store) login(ctx context.Context, r engines.Request) (*Created, error) 
 		ctx = replica.ForAdministrator(ctx)
 	}
 
+	// Searches must know how the method matches names even when it is gone, and the state machine cannot ask it.
+	t.ExactName = !method.FoldsDisplayNames && s.replica.FeatureLevel() >= feature.Holders
+
 	made, err := s.propose(ctx, nil, t, r.Earlier.Bearer, &command.CreateToken{
 		Ttl: int64(plan.TTL), MountId: r.Mount.ID, MaxTtl: int64(plan.MaxTTL), Address: s.replica.ClientAddress(r.ClientAddr.Addr),
 	})

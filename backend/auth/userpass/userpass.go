@@ -50,7 +50,7 @@ func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
 		Type: "userpass", CheckOptions: b.CheckMount, API: b, NormalizePath: b.NormalizePath, Exists: b.Exists,
 		Auth: &backend.Auth{
-			Login: b.Login, Renew: b.RenewLogin, Role: b.LoginRole, RevokesOnDelete: true, LocksOut: true,
+			Login: b.Login, Renew: b.RenewLogin, Role: b.LoginRole, RevokesOnDelete: true, FoldsDisplayNames: true, LocksOut: true,
 		},
 	}
 }

@@ -190,7 +190,8 @@ func Record(t *lease.Token) *command.Token {
 		Path: t.Path, DisplayName: t.DisplayName, Role: t.Role, Policies: t.Policies, Meta: table.Pairs(t.Meta),
 		Created: int64(t.Created), Ttl: int64(t.TTL), ExplicitMaxTtl: int64(t.ExplicitMaxTTL), Period: int64(t.Period),
 		Renewable: t.Renewable, NumUses: int32(t.NumUses), RevokedBy: t.RevokedBy, OrphansChildren: t.OrphansChildren,
-		BoundCidrs: t.BoundCIDRs, Identity: identityRecord(t), InQuotas: t.InQuotas, Holder: table.HolderRecord(t.Holder.Value()),
+		BoundCidrs: t.BoundCIDRs, Identity: identityRecord(t), InQuotas: t.InQuotas,
+		Holder: table.HolderRecord(t.Holder.Value()), ExactName: t.ExactName,
 	}
 
 	if t.Login != nil {
@@ -211,7 +212,7 @@ func FromRecord(rec *command.Token) *lease.Token {
 		TTL: time.Duration(rec.GetTtl()), ExplicitMaxTTL: time.Duration(rec.GetExplicitMaxTtl()),
 		Period: time.Duration(rec.GetPeriod()), Renewable: rec.GetRenewable(), NumUses: int(rec.GetNumUses()),
 		RevokedBy: rec.GetRevokedBy(), OrphansChildren: rec.GetOrphansChildren(), BoundCIDRs: rec.GetBoundCidrs(),
-		InQuotas: rec.GetInQuotas(), Holder: table.HolderFromRecord(rec.GetHolder()).Share(),
+		InQuotas: rec.GetInQuotas(), Holder: table.HolderFromRecord(rec.GetHolder()).Share(), ExactName: rec.GetExactName(),
 	}
 
 	// The path takes its memory from the lease ID, which usually begins with it.
