@@ -6,9 +6,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 func TestThePastHasTheLeasesOfAnAuthMethodThatWasDisabled(t *testing.T) {
@@ -29,7 +29,7 @@ func TestThePastHasTheLeasesOfAnAuthMethodThatWasDisabled(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	search := &pastSearch{c: c, out: &kit.Output{Stdout: io.Discard, Stderr: io.Discard}, which: client.Search{Auth: "old"}}
+	search := &pastSearch{c: c, which: client.Search{Auth: "old"}, explain: func(time.Time, bool) {}}
 	count := 0
 	for page, err := range search.pages(t.Context(), "-1h") {
 		if err != nil {
