@@ -30,7 +30,7 @@ const (
 )
 
 // ErrNodeTooOld is returned in place of the result of a node that does not know a parameter. Its result would look complete, and be wrong.
-var ErrNodeTooOld = errors.New("the node has ignored a parameter, because its release is too old: ask a newer one")
+var ErrNodeTooOld = errors.New("the node has ignored a parameter, because its release is older than 0.10.0: ask a newer one")
 
 // WithChildNamespaces returns a copy of c whose searches, statistics, lists of the history, and offers also cover the namespaces below its
 // own, as far as the token may make the same call there. An older node fails them with ErrNodeTooOld. All other calls, revocations among

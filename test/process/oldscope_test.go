@@ -35,7 +35,7 @@ func TestCommandsFailAtANodeThatCoversOneNamespace(t *testing.T) {
 		if code == 0 {
 			t.Errorf("lease %s: exit code = 0, want a failure:\n%s%s", command, stdout, stderr)
 		}
-		if !strings.Contains(stderr, "older than 0.9.0") {
+		if !strings.Contains(stderr, "older than 0.10.0") {
 			t.Errorf("lease %s: standard error = %q, want it to name the release", command, stderr)
 		}
 		if strings.Contains(stdout, "names/a") {
