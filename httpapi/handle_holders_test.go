@@ -114,6 +114,29 @@ func TestT29_ALoginWithItsNamespaceRevealsNothingOfOthers(t *testing.T) {
 	})
 }
 
+func TestALoginWithItsNamespaceIsNotMisdirectedIfItFindsNothing(t *testing.T) {
+	withCarol(t, feature.Current, func(t *testing.T, r *rig, _ string) {
+		r.enrol(teamsCarol)
+		const body = `{"auth":"team/auth/corp","display_name":"corp-carol"}`
+
+		for what, got := range map[string]reply{
+			"in its namespace": r.root("POST", "team/sys/leases/revoke-search", body),
+			"below":            r.root("POST", "team/eu/sys/leases/revoke-search", body),
+			"from above":       r.root("GET", "sys/leases/search?"+teamsCarol.query()+withChildren, ""),
+		} {
+			if got.status > 299 || got.header.Get(client.OtherNamespaceHeader) != "" {
+				t.Errorf("%s: got %d %s with %v", what, got.status, got.text, got.header)
+			}
+		}
+
+		// A revocation in the root namespace does not reach that login.
+		got := r.root("POST", "sys/leases/revoke-search", body)
+		if got.status != 400 || got.header.Get(client.OtherNamespaceHeader) != "team" {
+			t.Errorf("in the root namespace: got %d %s with %v, want a refusal that names team", got.status, got.text, got.header)
+		}
+	})
+}
+
 func TestASearchAtATeamsEngineIsEmptyIfThePersonHasNothingThere(t *testing.T) {
 	withCarol(t, feature.Current, func(t *testing.T, r *rig, _ string) {
 		want(t, "the engine", r.root("POST", "team/sys/mounts/orders", `{"type":"fake"}`), 204)

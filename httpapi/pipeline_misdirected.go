@@ -49,6 +49,12 @@ func (l *locator) misdirection(c *call) *misdirected {
 			continue
 		}
 
+		// A login may be written with its namespace, if that is the request's, one above it, or one that the request covers.
+		home, _ := c.loginCriterion()
+		if name.isAuth && strings.HasPrefix(rest, route.AuthPrefix) && (home != "" || covered.Has(ns.Path)) {
+			continue
+		}
+
 		advice := fmt.Sprintf("%q is in another namespace than this request: use %s, or the header %s",
 			hints.OneLine(name.text, hints.MaxLength/3), suggest.Flag(ns.Path), headerNamespace)
 
