@@ -233,6 +233,12 @@ container_files() { tagged_files system | grep -E '^\./test/(compose/|interop/wo
 
 with_containers() { container_files | run_files -tags=system -timeout=30m -parallel=2; }
 
+# The clients in these tests must renew leases in real time. Linux may share the processors among sessions, and every node and every
+# backend of PostgreSQL has its own, while all clients and compilers share ours. Beside the manual's tests, they can starve for a minute.
+renewing_files() { tagged_files system | sed -nE '\,^\./test/(services/|packaging/behind_test\.go$),p'; }
+
+with_renewals() { renewing_files | run_files -tags=system -timeout=30m -p=2 -parallel=3; }
+
 # The demo has ten real seconds for a failover, which a machine that is busy with other tests can exceed.
 demo_files() { tagged_files system | sed -n '\,^\./test/docs/demo_test\.go$,p'; }
 
@@ -263,10 +269,10 @@ compute_in_idle_time() {
 #
 #   1. all that are in no list
 #   2. command_files, beside nested_files
-#   3. container_files, beside computing_files
+#   3. container_files and then renewing_files, beside computing_files
 #   4. demo_files, alone
 system_tests() {
-  local listed=("$(command_files)" "$(nested_files)" "$(container_files)" "$(computing_files)" "$(demo_files)")
+  local listed=("$(command_files)" "$(nested_files)" "$(container_files)" "$(renewing_files)" "$(computing_files)" "$(demo_files)")
   run_tests system "$(tagged_files system | without "${listed[@]}")" 3
 
   beside "the web UI, and the module's other tests" in_nested_module
@@ -275,6 +281,7 @@ system_tests() {
 
   beside "all that runs beside the containers" compute_in_idle_time
   step "tests with containers" with_containers
+  step "services and balancers" with_renewals
   finish_background
 
   step "the demo" with_demo

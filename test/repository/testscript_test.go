@@ -157,7 +157,9 @@ func systemFiles() map[string]string {
 		"test/interop/ui/ui_test.go":          "TestUI",
 		"test/interop/workloads/pods_test.go": "TestPods",
 		"test/packaging/balance_test.go":      "TestBalancers",
+		"test/packaging/behind_test.go":       "TestBehind",
 		"test/packaging/release_test.go":      "TestPackage",
+		"test/services/events_test.go":        "TestServices",
 		"test/sim/every_test.go":              "TestEveryFault",
 	} {
 		files[file] = tinyTest("//go:build system", name, `t.Error("with the Go", os.Getenv("RELEASE_GO")+".")`)
@@ -173,8 +175,8 @@ func TestTheLongerCommandsRunAndReportEachOfTheirTests(t *testing.T) {
 		want            []string
 	}{
 		{"system", "local", []string{
-			"TestBalancers", "TestCommand", "TestCompose", "TestDemo", "TestEveryFault", "TestModel", "TestPackage", "TestPods",
-			"TestSystem", "TestUI",
+			"TestBalancers", "TestBehind", "TestCommand", "TestCompose", "TestDemo", "TestEveryFault", "TestModel", "TestPackage",
+			"TestPods", "TestServices", "TestSystem", "TestUI",
 		}},
 		{"release", "", []string{"TestCompose", "TestOlder", "TestPackage"}},
 	} {
