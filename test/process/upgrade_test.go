@@ -48,20 +48,7 @@ func (c *cluster) moveLeadership(node int) {
 // refused. Afterwards, a node of a lower feature level stops before it does any damage. (T30)
 func TestT30_RollingUpgrade(t *testing.T) {
 	t.Parallel()
-	all := harness.Releases(t)
-	upgradeFromEach(t, all[len(all)-recentReleases:])
-}
-
-// recentReleases is how many releases every commit is upgraded from. "make test-release" adds the older ones.
-const recentReleases = 2
-
-func upgradeFromEach(t *testing.T, releases []harness.Release) {
-	for _, release := range releases {
-		t.Run(release.Commit[:7], func(t *testing.T) {
-			t.Parallel()
-			upgradeFrom(t, release)
-		})
-	}
+	upgradeFrom(t, harness.LastRelease(t))
 }
 
 // While the feature level is that of the last release, a rollback must not cost the snapshots that were saved meanwhile.

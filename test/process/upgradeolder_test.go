@@ -12,5 +12,10 @@ import (
 func TestT30_RollingUpgradeFromOlderReleases(t *testing.T) {
 	t.Parallel()
 	all := harness.Releases(t)
-	upgradeFromEach(t, all[:len(all)-recentReleases])
+	for _, release := range all[:len(all)-1] {
+		t.Run(release.Commit[:7], func(t *testing.T) {
+			t.Parallel()
+			upgradeFrom(t, release)
+		})
+	}
 }
