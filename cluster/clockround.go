@@ -25,7 +25,7 @@ import (
 const (
 	// wantLogTime asks for the member's log time, if it is not cold itself.
 	wantLogTime = 1 << 63
-	// wantEstimate asks for the member's clockEstimate. Earlier builds ignore it.
+	// wantEstimate asks for the member's clockEstimate.
 	wantEstimate = 1 << 62
 )
 

@@ -14,7 +14,6 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // unreliableLog fails appends after a deletion, and changes entries that it reads.
@@ -151,7 +150,7 @@ func seenPolicy(n *cluster.Node, name string) (text string) {
 	return text
 }
 
-// TestS22_ReceivedEntries: an entry without a checksum is accepted only while the leader may be an earlier release.
+// TestS22_ReceivedEntries: an entry is accepted only with the right checksum.
 func TestS22_ReceivedEntries(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -168,13 +167,10 @@ func TestS22_ReceivedEntries(t *testing.T) {
 		changed := sound
 		changed.Data = []byte("round")
 
-		for _, level := range []uint32{feature.Checksums - 1, feature.Checksums} {
-			c := clustertest.Start(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.FeatureLevel = level }})
-			n := c.WaitLeader()
-			for e, want := range map[*raft.Log]bool{&sound: true, &changed: false, &without: level < feature.Checksums} {
-				if err := n.Inspect(e); (err == nil) != want {
-					t.Errorf("level %d, %+v: got %v, want accepted: %v", level, e, err, want)
-				}
+		n := clustertest.Start(t, 1, clustertest.Options{}).WaitLeader()
+		for e, want := range map[*raft.Log]bool{&sound: true, &changed: false, &without: false} {
+			if err := n.Inspect(e); (err == nil) != want {
+				t.Errorf("%+v: got %v, want accepted: %v", e, err, want)
 			}
 		}
 	})

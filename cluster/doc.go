@@ -68,6 +68,7 @@
 //	removal.go, reconcile.go         the leader removes members, and the records that they leave behind
 //	autopilot.go, autopilotreport.go promotes members to voters, and removes dead ones
 //	feature.go                       raises the feature level when all members support it
+//	floor.go                         raises older data to the lowest level that is served, once a majority supports it
 //
 // Guards against lost, foreign or corrupted data:
 //

@@ -35,8 +35,7 @@ type reason struct {
 	announce  func()        // logs that this node stands for election; may be nil
 }
 
-// question asks one voter for its opinion. If ok is false, as for a node of a release that does not know the call, the voter does not count
-// towards the majority and cannot be the candidate.
+// question asks one voter for its opinion. If ok is false, the voter does not count towards the majority and cannot be the candidate.
 type question func(context.Context, raft.Server) (_ opinion, ok bool)
 
 // opinion is a voter's response to a question.
@@ -163,12 +162,10 @@ func (e *elections) couldElect(ctx context.Context, status *memberStatus) bool {
 		missing.Store(int32((len(others) + 1) / 2))
 	}
 
-	// poll only runs the questions here: they count down missing, and the one that completes the majority cancels the rest. A member of an
-	// earlier release does not report its health, and is assumed to vote.
+	// poll only runs the questions here: they count down missing, and the one that completes the majority cancels the rest.
 	poll(ctx, others, func(ctx context.Context, s raft.Server) (opinion, bool) {
 		r, err := status.ask(ctx, s, nil)
-		votes := r.Health == nil || r.Health.Votes
-		if err == nil && votes && !r.hasLeader(e.heartbeat) && missing.Add(-1) == 0 {
+		if err == nil && r.Health.Votes && !r.hasLeader(e.heartbeat) && missing.Add(-1) == 0 {
 			cancel()
 		}
 		return opinion{}, false

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -17,7 +18,8 @@ import (
 func TestT30_FeatureLevelWaitsForEveryMember(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
-		speaks := map[string]uint32{"n1": 3, "n2": 2, "n3": 3}
+		const last = feature.Current - 1
+		speaks := map[string]uint32{"n1": feature.Current, "n2": last, "n3": feature.Current}
 		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			cfg.FeatureLevel = speaks[cfg.NodeID]
 		}})
@@ -26,26 +28,26 @@ func TestT30_FeatureLevelWaitsForEveryMember(t *testing.T) {
 			return level
 		}
 
-		c.Wait("level 2 on all nodes", func() bool {
+		c.Wait("the last level on all nodes", func() bool {
 			for _, n := range c.Nodes() {
-				if got := level(n); got > 2 {
-					t.Fatalf("%s is at level %d although n2 speaks 2", n.ID(), got)
-				} else if got < 2 {
+				if got := level(n); got > last {
+					t.Fatalf("%s is at level %d although n2 speaks %d", n.ID(), got, last)
+				} else if got < last {
 					return false
 				}
 			}
 			return true
 		})
-		if _, err := c.Leader().Propose(t.Context(), &command.Tick{}); err != nil {
+		if _, err := c.WaitLeader().Propose(t.Context(), &command.Tick{}); err != nil {
 			t.Errorf("a command of the first level: %v", err)
 		}
 
-		speaks["n2"] = 3 // the last node is upgraded
+		speaks["n2"] = feature.Current // the last node is upgraded
 		c.Stop("n2")
 		c.Restart("n2")
-		c.Wait("level 3 on all nodes", func() bool {
+		c.Wait("the current level on all nodes", func() bool {
 			for _, n := range c.Nodes() {
-				if level(n) != 3 {
+				if level(n) != feature.Current {
 					return false
 				}
 			}
@@ -59,27 +61,28 @@ func TestT30_FeatureLevelWaitsForEveryMember(t *testing.T) {
 func TestT30_ATooOldNodeStops(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
-		speaks := map[string]uint32{"n1": 2, "n2": 2, "n3": 2}
+		speaks := map[string]uint32{"n1": feature.Current, "n2": feature.Current, "n3": feature.Current}
 		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			cfg.FeatureLevel = speaks[cfg.NodeID]
 		}})
-		c.Wait("level 2", func() bool {
+		c.Wait("the current level", func() bool {
 			for _, n := range c.Nodes() {
 				var level uint32
 				n.State().Read(func(v *fsm.View) { level = v.FeatureLevel() })
-				if level != 2 {
+				if level != feature.Current {
 					return false
 				}
 			}
 			return true
 		})
 
-		speaks["n3"] = 1 // an older binary is started by mistake
+		speaks["n3"] = feature.Current - 1 // an older binary is started by mistake
 		c.Stop("n3")
 		c.Restart("n3")
 		c.Wait("n3 stops", func() bool { return c.Fatal("n3") != nil })
 
-		got, want := c.Fatal("n3").Error(), "feature level 2 and this build understands up to 1: run a newer leasehold"
+		got := c.Fatal("n3").Error()
+		want := fmt.Sprintf("feature level %d and this build understands up to %d: run a newer leasehold", feature.Current, feature.Current-1)
 		if !strings.Contains(got, want) {
 			t.Errorf("n3 stops with %q, want %q in it", got, want)
 		}

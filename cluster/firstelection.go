@@ -69,8 +69,6 @@ func (f *firstElection) mayStand() bool {
 // ask asks a voter for its opinion. It agrees to an election if it may vote. A voter that may not vote yet still gets a turn as the
 // candidate, so that all nodes find the same order. A vote that it has just given counts as contact with a leader.
 func (f *firstElection) ask(ctx context.Context, voter raft.Server) (opinion, bool) {
-	// A voter of an earlier release does not report its health, and so does not agree.
 	report, err := f.status.ask(ctx, voter, nil)
-	votes := report.Health != nil && report.Health.Votes
-	return opinion{lastIndex: report.LastIndex, agrees: votes, hasLeader: report.hasLeader(f.heartbeat)}, err == nil
+	return opinion{lastIndex: report.LastIndex, agrees: report.Health.Votes, hasLeader: report.hasLeader(f.heartbeat)}, err == nil
 }

@@ -73,7 +73,7 @@ func (n *Node) healthy() bool {
 // failsWrites reports whether a problem makes a node useless for clients, although it stores and applies the log. Autopilot ignores such
 // problems, since the node still counts for the majority.
 func failsWrites(p health.Problem) bool {
-	return p.Kind == health.LeaderUnreachable || p.Kind == health.NotCommitting
+	return p.Kind == health.LeaderUnreachable || p.Kind == health.NotCommitting || p.Kind == health.UpgradeUnfinished
 }
 
 // leavesRequestsToLeader reports whether clients should avoid this node, because it can record no request and the leader can. It is
@@ -88,6 +88,7 @@ func (n *Node) watchProblems() {
 	n.cfg.Problems.Watch(health.NotStoring, n.checkStoring)
 	n.cfg.Problems.Watch(health.NotApplying, n.checkApplying)
 	n.cfg.Problems.Watch(health.NotCommitting, n.commits.check)
+	n.cfg.Problems.Watch(health.UpgradeUnfinished, n.checkFloor)
 	n.cfg.Problems.Watch(health.StateTooOld, n.checkAge)
 	n.cfg.Problems.Watch(health.MemoryLow, n.checkMemory)
 	n.cfg.Problems.Watch(health.NoVote, n.checkVote)

@@ -141,7 +141,7 @@ func (h *history) follow(entries []*raft.Log) error {
 		switch {
 		case after != 0 && last.appended != 0 && after != last.appended, contradicts(snap, id):
 			return h.diverged(e.Index)
-		// An entry without extensions is this node's own, or comes from a leader of an earlier release.
+		// An entry without extensions is this node's own, or was stored by an early release.
 		case len(e.Extensions) == 0:
 			e.Extensions = predecessor{h.committed(), last.appended}.encode()
 		}

@@ -1,15 +1,15 @@
 package cluster_test
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestT7_TheSealKeyProvesWithoutCertificates: nodes without certificates prove to each other that they have the seal key. A node
@@ -45,35 +45,26 @@ func TestT7_TheSealKeyProvesWithoutCertificates(t *testing.T) {
 	})
 }
 
-// TestT30_EarlierReleasesDoNotIntroduceThemselves: a node that does not introduce itself runs an earlier release. It is served as
-// long as members may run such a release. After that, the response tells it to upgrade, and it stops.
-func TestT30_EarlierReleasesDoNotIntroduceThemselves(t *testing.T) {
+// TestT7_NothingIsServedWithoutAnIntroduction: that holds too for a node that has no cluster yet, and so no feature level.
+func TestT7_NothingIsServedWithoutAnIntroduction(t *testing.T) {
 	t.Parallel()
-	for _, level := range []uint32{3, 4} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			t.Parallel()
-			clustertest.Bubble(t, func(t *testing.T) {
-				c := clustertest.Start(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.FeatureLevel = level }})
-				conn, err := dialPeerPort(t, c, c.WaitLeader())
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer conn.Close()
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{})
+		c.Isolate("n1")
+		c.WaitLeader()
 
-				conn.SetDeadline(time.Now().Add(10 * time.Second))
-				fmt.Fprint(conn, "C")
-				outcome, resp, err := ask(conn, callTerm, "")
-				switch {
-				case err != nil:
-					t.Error(err)
-				case level == 3 && outcome != 0:
-					t.Errorf("got outcome %d and %q, want an answer", outcome, resp)
-				case level == 4 && outcome != byte(lease.Denied):
-					t.Errorf("got outcome %d and %q, want a refusal", outcome, resp)
-				case level == 4 && !strings.Contains(resp, "run a newer leasehold on this node"):
-					t.Errorf("got the refusal %q, want it to say what to do", resp)
-				}
-			})
-		})
-	}
+		for _, n := range []*cluster.Node{c.Node("n1"), c.Node("n2")} {
+			conn, err := dialPeerPort(t, c, n)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+
+			conn.SetDeadline(time.Now().Add(10 * time.Second))
+			fmt.Fprint(conn, "C")
+			if outcome, resp, err := ask(conn, callTerm, ""); !errors.Is(err, io.EOF) {
+				t.Errorf("%s: got outcome %d, %q and %v, want the connection closed", n.ID(), outcome, resp, err)
+			}
+		}
+	})
 }

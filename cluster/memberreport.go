@@ -29,10 +29,10 @@ type memberReport struct {
 	SealKeys []string     `json:"seal_keys,omitempty"`
 	Cleared  uint64       `json:"cleared,omitempty"`
 	Memory   Memory       `json:"memory,omitzero"`
-	Health   *Health      `json:"health,omitempty"` // its condition; nil from earlier releases
-	Audit    *auditReport `json:"audit,omitempty"`  // its audit log; nil from earlier releases, and without one
+	Health   Health       `json:"health"`          // its condition
+	Audit    *auditReport `json:"audit,omitempty"` // its audit log; nil without one
 
-	// The rest of its record: the address of its API, and the highest level that its build supports. Earlier releases do not send them.
+	// The rest of its record: the address of its API, and the highest level that its build supports.
 	APIAddr      string `json:"api_addr,omitempty"`
 	FeatureLevel uint32 `json:"feature_level,omitempty"`
 

@@ -180,7 +180,7 @@ func (g *gossipers) start(i, expect int) *cluster.Node {
 		NodeID: id, ClusterName: g.t.Name(), PeerBind: "127.0.0.1:0", Network: host, GossipNetwork: clustertest.Gossip(host),
 		GossipBind: g.seeds[i], GossipKeys: [][]byte{g.key}, RetryJoin: g.seeds,
 		BootstrapExpect: expect, Dialer: dialtest.Simulated(g.network, id), APIAddr: "http://" + id + ".test", Version: "test",
-		Stabilization:     300 * time.Millisecond,
+		FeatureLevel: feature.Current, Stabilization: 300 * time.Millisecond,
 		ReconcileInterval: time.Second, PeerKeys: clustertest.PeerKeys,
 		Now: time.Now, Log: clustertest.Logger(g.t), State: fsm.New(),
 	}

@@ -48,7 +48,7 @@ type Member struct {
 	Cleared      uint64   // the last change of the seal key for which it has cleared its disk
 	Memory       Memory
 	Health       Health       // its condition, if it answered
-	Setup        health.Setup // its settings, if it answered; empty for an earlier release
+	Setup        health.Setup // its settings, if it answered
 }
 
 // memberStatus reports this node's status, and asks the other members for theirs.
@@ -78,7 +78,7 @@ type memberStatus struct {
 	setup       func() health.Setup // Config.Setup; may be nil
 }
 
-// serve answers VerbMember with this node's report. Earlier builds neither send nor expect reports about disks.
+// serve answers VerbMember with this node's report.
 func (s *memberStatus) serve(ctx context.Context, body []byte) ([]byte, error) {
 	request := s.processRequest(ctx, body)
 
@@ -99,7 +99,7 @@ func (s *memberStatus) serve(ctx context.Context, body []byte) ([]byte, error) {
 	}
 	report.APIAddr, report.FeatureLevel = s.record.APIAddr, s.record.FeatureLevel
 	report.HoldsLevel, report.OtherSide = s.holdsLevel, s.split.met()
-	report.Health, report.Memory = new(s.health()), s.memory()
+	report.Health, report.Memory = s.health(), s.memory()
 	report.Audit = s.audit(request)
 
 	// The large parts are sent only if asked for. No caller needs both the settings and the leaderships.
@@ -202,13 +202,9 @@ func (s *memberStatus) askOne(ctx context.Context, server raft.Server) Member {
 }
 
 // judge returns a member's health. On the leader, autopilot's finding counts too, since the member's own report is not enough: a member
-// that gets no entries has no failure to report, and earlier releases report nothing.
+// that gets no entries has no failure to report.
 func (s *memberStatus) judge(server raft.Server, report memberReport) Health {
-	found := Health{Healthy: true, Votes: server.Suffrage == raft.Voter}
-	if report.Health != nil {
-		found = *report.Health
-	}
-
+	found := report.Health
 	if view := s.pilot.Load(); view != nil && view.findsUnhealthy(server.ID) {
 		found.Healthy = false
 	}
@@ -326,7 +322,7 @@ func (s *memberStatus) processRequest(ctx context.Context, body []byte) (request
 // index of the last entry.
 func (s *memberStatus) serveStats(context.Context, []byte) ([]byte, error) {
 	last, ok := s.lastContact(s.now())
-	// The response has no other way to tell leaders of every release that this node cannot be counted on. A voter that may not vote
+	// The response has no other way to tell the leader that this node cannot be counted on. A voter that may not vote
 	// yet would only weaken the majority.
 	if !ok || !s.healthy() || !s.disks.admission.votes() || s.stopping.Load() {
 		last = unreachable

@@ -29,7 +29,7 @@ func TestS6_OnlyAMajorityConfirmsARead(t *testing.T) {
 		{"a copy of a voter at another address", 3, "n2", request(7, "a9"), false},
 		{"a copy of the leader", 3, "n1", request(7, "a1"), false},
 		{"an unknown caller", 3, "", request(7, "a2"), false},
-		{"an earlier release, or a node that may not vote", 3, "n2", nil, false},
+		{"a node that may not vote", 3, "n2", nil, false},
 	} {
 		servers := make([]raft.Server, 5)
 		for i := range servers {

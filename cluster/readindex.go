@@ -195,7 +195,7 @@ func (r *readIndex) askLeaderRound(ctx context.Context) (readPoint, error) {
 	}
 
 	// Send what this node would respond to VerbTerm, if anything, and its address. That may save the leader a round of its own: see
-	// confirmedByCaller. Leaders of earlier releases ignore it.
+	// confirmedByCaller.
 	var request []byte
 	if term, err := r.serveTerm(ctx, nil); err == nil {
 		request = append(term, r.peerAddr...)

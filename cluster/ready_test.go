@@ -62,7 +62,7 @@ func TestANewClusterHasItsLevelWhenItIsReady(t *testing.T) {
 	}
 }
 
-// TestANewClusterIsReadyWithoutAMemberThatIsDown: the level of that member is unknown, so the cluster has none until it is back.
+// TestANewClusterIsReadyWithoutAMemberThatIsDown: the level of that member is unknown, so the cluster serves at the floor until it is back.
 // Once the cluster is initialized, new leaders do not wait for the member.
 func TestANewClusterIsReadyWithoutAMemberThatIsDown(t *testing.T) {
 	t.Parallel()
@@ -71,8 +71,8 @@ func TestANewClusterIsReadyWithoutAMemberThatIsDown(t *testing.T) {
 		c.Isolate("n3")
 		first := c.WaitLeader()
 		prepare(t, first)
-		if got := seen(first, (*fsm.View).FeatureLevel); got != 0 {
-			t.Errorf("level %d although nobody knows that of n3, want 0", got)
+		if got := seen(first, (*fsm.View).FeatureLevel); got != feature.Floor {
+			t.Errorf("level %d although nobody knows that of n3, want %d", got, feature.Floor)
 		}
 		mustStepDown(t, first)
 		start := time.Now()

@@ -177,7 +177,7 @@ func (n *Node) checkOthers(ctx context.Context, r *recoveryRequest, own survivor
 // and does not vote yet because it still waits for the other members' reports about its disk.
 func hasIntactDisk(r *memberReport) bool {
 	noVote := func(p health.Problem) bool { return p.Kind == health.NoVote }
-	return r.LastIndex > 0 && (r.Health == nil || !slices.ContainsFunc(r.Health.Problems, noVote))
+	return r.LastIndex > 0 && !slices.ContainsFunc(r.Health.Problems, noVote)
 }
 
 // askBeforeRecovery returns a report for each server, nil for this node and for those that do not respond. It also works before raft has

@@ -25,7 +25,7 @@ type auditProbe struct {
 	Path    string            `json:"path"`
 	Type    string            `json:"type"`
 	Options map[string]string `json:"options"`
-	New     bool              `json:"new,omitempty"` // it is about to be enabled; releases before 0.7.0 ignore this
+	New     bool              `json:"new,omitempty"` // it is about to be enabled
 }
 
 // CheckRestore asks all members whether they can use the audit devices of a snapshot. It returns an error if a member would be left without

@@ -69,7 +69,7 @@ func TestTheSettingsOfAMemberCountUntilItIsRemoved(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			settings := map[string]map[string]string{"n1": {"bucket": ""}, "n3": {"bucket": "b"}}[cfg.NodeID]
-			if settings != nil { // n2 reports none, like an earlier release
+			if settings != nil { // n2 reports none
 				cfg.Setup = func() health.Setup { return health.Setup{Settings: settings} }
 			}
 		}})
@@ -80,10 +80,6 @@ func TestTheSettingsOfAMemberCountUntilItIsRemoved(t *testing.T) {
 		n := c.Node("n1")
 		if !n.AnyMemberMaySet("bucket") {
 			t.Error("the bucket of a member that is down was forgotten")
-		}
-
-		if _, err := n.InspectMember(t.Context(), "n2", nil); err == nil || !strings.Contains(err.Error(), "earlier release") {
-			t.Errorf("inspecting n2: got %v, want that it runs an earlier release", err)
 		}
 
 		if err := c.WaitLeader().RemovePeer(t.Context(), "n3"); err != nil {

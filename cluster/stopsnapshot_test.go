@@ -147,7 +147,7 @@ func TestStopSnapshotIsLeftOutWithoutHarm(t *testing.T) {
 		"raft would stop too late": {level: feature.Current, deadline: time.Hour, write: slow},
 		"the disk runs full":       {level: feature.Current, deadline: time.Hour, write: func() error { return syscall.ENOSPC }},
 		"memory is low":            {level: feature.Current, deadline: time.Hour, memory: 90},
-		"the level is early":       {level: feature.ExactIndexes - 1, deadline: time.Hour},
+		"the level is early":       {level: feature.Floor - 1, deadline: time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Bubble(t, func(t *testing.T) {

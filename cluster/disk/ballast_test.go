@@ -107,7 +107,7 @@ func TestL11_TheJournalLeavesTheReserveAlone(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer synctest.Wait()
 		defer cancel()
-		go s.KeepJournal(ctx, quiet, func() bool { return true })
+		go s.KeepJournal(ctx, quiet)
 
 		time.Sleep(2 * moveInterval)
 		synctest.Wait()

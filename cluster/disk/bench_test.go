@@ -33,7 +33,7 @@ func BenchmarkAppend(b *testing.B) {
 				if err := stores.journaled.renew(); err != nil {
 					b.Fatal(err)
 				}
-				go stores.KeepJournal(b.Context(), slog.New(slog.DiscardHandler), func() bool { return true })
+				go stores.KeepJournal(b.Context(), slog.New(slog.DiscardHandler))
 			}
 
 			index := uint64(1)

@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -57,9 +56,7 @@ func verifyStored(index uint64, entry *raft.Log) error {
 	return VerifyEntry(entry)
 }
 
-// checkedStable is a stable store that appends a checksum to each value except the owner, and verifies it when the value is read. Earlier
-// releases can still use the values. They read only the first eight bytes of a number. The candidate of a vote looks like another node to
-// them, so at worst they refuse to repeat that vote.
+// checkedStable is a stable store that appends a checksum to each value, and verifies it when the value is read.
 type checkedStable struct {
 	raft.StableStore
 	path string // the path of the database, for error messages
@@ -67,10 +64,6 @@ type checkedStable struct {
 
 // Set implements raft.StableStore.
 func (s checkedStable) Set(key, value []byte) error {
-	// The owner gets no checksum, because earlier releases compare the whole value.
-	if bytes.Equal(key, ownerKey) {
-		return s.StableStore.Set(key, value)
-	}
 	return s.StableStore.Set(key, withTrailer(value, valueSum(key, value)))
 }
 

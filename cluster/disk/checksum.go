@@ -11,8 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The checksums in this file are CRC-32C. Each one is in a place that earlier releases skip, and that they overwrite together with the
-// data. So these releases can open all files, and never leave an outdated checksum behind.
+// The checksums in this file are CRC-32C. Data that an early release has written has none, and is accepted without a check.
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 

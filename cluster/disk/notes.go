@@ -14,7 +14,7 @@ const notesRecordSize = 16 << 10
 
 // notesFile is the File for a node's Progress, which is a JSON object. It has room for two numbered records, and each save overwrites the
 // older one, so that a power cut during a write leaves the newer one intact. Records with odd numbers are in the first half of the file.
-// Earlier releases know only that half, and write records without a number there.
+// In the file of an early release, that half has a record without a number.
 type notesFile struct {
 	overwrittenFile
 	newest uint64 // the number of the newest record; 0 until Save has read the file
@@ -50,13 +50,7 @@ func (f *notesFile) Save(text []byte, sync bool) error {
 		_, f.newest = newestRecord(content)
 	}
 
-	// With a sync, the text is written twice, so that both records have it: earlier releases read only the first.
-	if sync {
-		if err := f.saveNext(text, true); err != nil {
-			return err
-		}
-	}
-	return f.saveNext(text, false)
+	return f.saveNext(text, sync)
 }
 
 // saveNext overwrites the older record. Even without a sync, the system is asked to start writing at once. That makes it likely that after

@@ -90,7 +90,7 @@ func earlierSave(t *testing.T, path string, p Progress) {
 	}
 }
 
-// TestNotesOfEarlierReleases: the file of an earlier release is read, and that release can go on with the new file, and back.
+// TestNotesOfEarlierReleases: the record of an earlier release is read, also if a later release had used the file before it.
 func TestNotesOfEarlierReleases(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -109,7 +109,7 @@ func TestNotesOfEarlierReleases(t *testing.T) {
 	earlierSave(t, path, known(1, 2))
 	earlierSave(t, path, known(2, 1))
 	at := uint64(2)
-	for saves := range 5 { // the earlier release finds either record to be the newer one
+	for saves := range 5 { // the earlier release overwrites the older record, or the newer one
 		stores := expect("after the earlier release", known(at, 1))
 
 		for range saves {
@@ -124,16 +124,6 @@ func TestNotesOfEarlierReleases(t *testing.T) {
 			t.Fatal(err)
 		}
 		expect("after this release", known(at, 3))
-
-		content, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var read Progress // as the earlier release does
-		_, text, _ := bytes.Cut(content, []byte("\n"))
-		if err := json.NewDecoder(bytes.NewReader(text)).Decode(&read); err != nil || !reflect.DeepEqual(read, known(at, 3)) {
-			t.Errorf("the earlier release reads the progress of %d, %v, want that of %d", read.Committed, err, at)
-		}
 
 		at++
 		earlierSave(t, path, known(at, 1))

@@ -90,7 +90,7 @@ type dialed struct {
 // fallbacks. If fallback has a connection, its handshake is done, and a connection in plain is closed. Otherwise plain is the result,
 // without a handshake. The errors of failed fallbacks are discarded: a refusal at an outdated address must not be taken for a crash of the
 // node.
-func (p *Port) dialOrFallBack(ctx context.Context, to Addr, guess bool, begin opening) (plain, fallback dialed) {
+func (p *Port) dialOrFallBack(ctx context.Context, to Addr, guess bool, proto byte) (plain, fallback dialed) {
 	if !hasName(to.Addr) {
 		plain.conn, plain.err = p.cfg.Network.Dial(ctx, to.Addr)
 		return plain, dialed{}
@@ -116,7 +116,7 @@ func (p *Port) dialOrFallBack(ctx context.Context, to Addr, guess bool, begin op
 	case <-time.After(nameHeadStart):
 	}
 	if ctx.Err() == nil {
-		fallback = p.connectFallback(ctx, to, guess, done, begin)
+		fallback = p.connectFallback(ctx, to, guess, done, proto)
 	}
 	if fallback.conn != nil {
 		settle()
@@ -132,7 +132,7 @@ func (p *Port) dialOrFallBack(ctx context.Context, to Addr, guess bool, begin op
 
 // connectFallback returns the first connection to a fallback whose handshake succeeds. It tries all addresses at once, since an outdated
 // one may never respond. Until nameDone is closed it tries again: a lookup can hang for longer than the node takes to restart.
-func (p *Port) connectFallback(ctx context.Context, to Addr, guess bool, nameDone <-chan struct{}, begin opening) (first dialed) {
+func (p *Port) connectFallback(ctx context.Context, to Addr, guess bool, nameDone <-chan struct{}, proto byte) (first dialed) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -146,7 +146,7 @@ func (p *Port) connectFallback(ctx context.Context, to Addr, guess bool, nameDon
 		for _, addr := range p.fallbacks(to, guess) {
 			if !running[addr] {
 				running[addr] = true
-				go func() { results <- result{p.connectAt(ctx, Addr{ID: to.ID, Addr: addr}, begin), addr} }()
+				go func() { results <- result{p.connectAt(ctx, Addr{ID: to.ID, Addr: addr}, proto), addr} }()
 			}
 		}
 	}
@@ -174,9 +174,9 @@ func (p *Port) connectFallback(ctx context.Context, to Addr, guess bool, nameDon
 }
 
 // connectAt dials one fallback and does the handshake. If the dial fails, the result has neither a connection nor an error.
-func (p *Port) connectAt(ctx context.Context, to Addr, begin opening) (d dialed) {
+func (p *Port) connectAt(ctx context.Context, to Addr, proto byte) (d dialed) {
 	if raw, err := p.cfg.Network.Dial(ctx, to.Addr); err == nil {
-		d.conn, d.err = p.handshake(ctx, raw, to, begin)
+		d.conn, d.err = p.handshake(ctx, raw, to, proto)
 	}
 	return d
 }

@@ -16,7 +16,7 @@ import (
 )
 
 type nodeData struct {
-	earlier
+	newData
 	id string
 }
 

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// These bytes name the protocol of a connection. The dialling node sends one in its introduction. A node of an earlier release sends it as
-// the first byte.
+// These bytes name the protocol of a connection. The dialling node sends one in its introduction.
 const (
 	ProtoRaft byte = 'R'
 	ProtoCall byte = 'C'
@@ -183,14 +182,14 @@ func (p *Port) sort(raw *trackedConn) {
 	}
 	raw.SetDeadline(time.Time{})
 
-	if !p.assign(raw, useOf(first[0])) {
+	if !p.assign(raw, internal) {
 		conn.Close()
 		return
 	}
 
 	// The introduction arrives as a call, and may name a protocol with another limit. The connection is then assigned once more.
 	known, proto, err := p.acceptIntroduction(conn, first[0])
-	if err != nil || (useOf(proto) != useOf(first[0]) && !p.assign(raw, useOf(proto))) {
+	if err != nil || (useOf(proto) != internal && !p.assign(raw, useOf(proto))) {
 		if err != nil {
 			p.refused.accepting(conn.RemoteAddr(), err)
 		}

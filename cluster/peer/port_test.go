@@ -8,24 +8,21 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/simnet"
 )
 
-// earlier is the data of a node whose cluster may have members without introductions.
-type earlier struct{}
+// newData is the data of a node that belongs to no cluster yet.
+type newData struct{}
 
-func (earlier) Identity() Identity         { return Identity{Node: "n1"} }
-func (earlier) AllIntroduce() bool         { return false }
-func (earlier) TooOld([]byte) *lease.Error { return nil }
-func (earlier) Mismatch(Identity, error)   {}
+func (newData) Identity() Identity       { return Identity{Node: "n1"} }
+func (newData) Mismatch(Identity, error) {}
 
 // TestTheNumberOfForwardingConnectionsIsBounded: a connection above the limit is closed, and the others are not affected.
 func TestTheNumberOfForwardingConnectionsIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, err := Listen(t.Context(), Config{
 			NodeID: "n1", Bind: "127.0.0.1:0", Network: simnet.New(1).Host("n1"),
-			Data: earlier{}, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+			Data: newData{}, Now: time.Now, Log: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
 			t.Fatal(err)

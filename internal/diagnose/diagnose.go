@@ -183,7 +183,7 @@ func (r *report) placeOf(kind health.Kind) (question *findings, level string) {
 	case health.SettingsDiffer:
 		return nil, ""
 
-	case health.TwoClusters, health.LeadershipFails, health.ListenerEnded, health.NotCommitting:
+	case health.TwoClusters, health.LeadershipFails, health.ListenerEnded, health.NotCommitting, health.UpgradeUnfinished:
 		return &r.nodeLoss, failure
 
 	case health.DiskFull, health.NotStoring, health.NotApplying, health.StateTooOld, health.StateDiffers, health.NoVote,

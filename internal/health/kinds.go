@@ -13,6 +13,7 @@ const (
 	NotApplying       Kind = "not_applying"
 	NotCommitting     Kind = "not_committing"
 	NoSealKey         Kind = "no_seal_key"
+	UpgradeUnfinished Kind = "upgrade_unfinished"
 	StateTooOld       Kind = "state_too_old"
 	LeaderUnreachable Kind = "leader_unreachable"
 	StateDiffers      Kind = "state_differs"
@@ -65,6 +66,8 @@ var kinds = []description{
 	{NotCommitting, "the leader commits nothing, so all writes fail: check the followers' disks, and the network's MTU"},
 	{NoSealKey, "the node lacks the seal key that the cluster uses: stop no other node, see docs/operate/seal-key.md"},
 	{AuditDown, "no audit device of the node accepts records, so it fails every call: repair one, see docs/operate/audit.md"},
+	{UpgradeUnfinished, "the cluster's data is below feature level 15, so this release cannot serve it yet: " +
+		"stop the nodes of the earlier release, and start a majority with this one, see docs/operate/upgrade.md"},
 	{StateTooOld, "the node's state is too old to serve: it is catching up or cut off, or there is no leader"},
 	{LeaderUnreachable, "the node hears the leader but cannot connect to it, so it fails writes: check the network and the certificates"},
 	{StateDiffers, "a member's state differs from that of the others: see docs/operate/lost-majority.md"},

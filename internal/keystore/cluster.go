@@ -47,7 +47,7 @@ func refusal(outcome string, err error) error {
 	return lease.Errorf(lease.Conflict, "%s: %s", outcome, oneLine(err))
 }
 
-// Reports returns how the members keep their keys, without those that do not respond or run an earlier release.
+// Reports returns how the members keep their keys, without those that do not respond.
 func (s *Store) Reports(ctx context.Context) []Report {
 	reports, _ := s.call(ctx, request{Step: stepStatus})
 	return reports
@@ -190,7 +190,7 @@ func (s *Store) nextKey() (*seal.StaticKey, error) {
 
 // ForgetReplaced has the members whose keys are wrapped forget those that a finished change has replaced.
 func (s *Store) ForgetReplaced(ctx context.Context) error {
-	// If no member reports wrapped keys, there is nothing to forget, and members of an earlier release are not asked to.
+	// If no member reports wrapped keys, there is nothing to forget.
 	if !slices.ContainsFunc(s.Reports(ctx), func(r Report) bool { return !r.KeyFile }) {
 		return nil
 	}
