@@ -216,11 +216,11 @@ func TestDropReachesOtherDatabases(t *testing.T) {
 
 // The query of the upgrade notes finds what an earlier release has given to the account, the dangerous things first.
 func TestTheUpgradeNotesFindWhatWasHandedOver(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/internals/earlier-builds.md")
+	page, err := os.ReadFile("../../../CHANGELOG.md")
 	must(t, err)
 	query := regexp.MustCompile("(?s)```sql\n(.*?)```").FindSubmatch(page)
 	if query == nil {
-		t.Fatal("docs/internals/earlier-builds.md has no query")
+		t.Fatal("CHANGELOG.md has no query")
 	}
 	m := newOwnersMount(t)
 	m.role("app", map[string]any{"creation_statements": createLogin + "IN ROLE own_writer"})
