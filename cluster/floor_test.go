@@ -165,3 +165,24 @@ func TestANodeWithoutDataReportsNoUnfinishedUpgrade(t *testing.T) {
 		}
 	})
 }
+
+// A cluster of 0.9.0 has data but no level if one of its founders has never responded. It is not new, so a hold applies above the floor.
+func TestT30_DataWithoutALevelIsRaisedToTheFloor(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			cfg.HoldFeatureLevel = true
+			if err := applyAll(cfg.State, initCommand()); err != nil {
+				t.Fatal(err)
+			}
+		}})
+
+		leader := c.WaitLeader()
+		if !seen(leader, (*fsm.View).Cluster).Initialized {
+			t.Fatal("the cluster has no data")
+		}
+		if got := levelOf(leader); got != feature.Floor {
+			t.Errorf("the leader is ready at level %d, want %d", got, feature.Floor)
+		}
+	})
+}

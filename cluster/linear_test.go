@@ -168,19 +168,23 @@ func leaseCommand(in leaseInput) fsm.Command {
 func prepare(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	for _, cmd := range []fsm.Command{
-		&command.Init{
-			ClusterId: "c1", ClusterName: "test", Keyring: []byte("wrapped"),
-			TokenMount: &command.EnableMount{Id: "m0", Accessor: "token_1", Path: "auth/token/", Type: "token"},
-			Root: fsm.TokenRecord(&lease.Token{
-				Hash: "root", Accessor: "acc", LeaseID: "auth/token/root/hroot",
-				Path: "auth/token/root", Policies: []string{"root"},
-			}),
-		},
+		initCommand(),
 		&command.EnableMount{Id: "m1", Accessor: "lease_1", Path: "locks/", Type: "lease"},
 	} {
 		if _, err := n.Propose(within(t, 5*time.Second), cmd); err != nil {
 			t.Fatalf("%T: %v", cmd, err)
 		}
+	}
+}
+
+func initCommand() *command.Init {
+	return &command.Init{
+		ClusterId: "c1", ClusterName: "test", Keyring: []byte("wrapped"),
+		TokenMount: &command.EnableMount{Id: "m0", Accessor: "token_1", Path: "auth/token/", Type: "token"},
+		Root: fsm.TokenRecord(&lease.Token{
+			Hash: "root", Accessor: "acc", LeaseID: "auth/token/root/hroot",
+			Path: "auth/token/root", Policies: []string{"root"},
+		}),
 	}
 }
 
