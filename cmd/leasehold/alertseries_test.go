@@ -54,7 +54,7 @@ var alertScenarios = []alertScenario{
 		`leasehold_http_request_duration_seconds_count{code=~"5..", route!="sys/health"}`}},
 	{"snapshots and a restore", snapshotsAndRestore, []string{`leasehold_scheduled_snapshots_total{result="ok"}`,
 		`leasehold_scheduled_snapshots_total{result="error"}`, "leasehold_restore_held", otherProblems, "leasehold_mount_overdue",
-		"leasehold_last_backup_timestamp_seconds", "leasehold_scheduled_snapshot_last_timestamp_seconds",
+		"leasehold_last_backup_timestamp_seconds",
 		"leasehold_scheduled_snapshot_period_seconds", "leasehold_log_time_seconds"}},
 	{"an audit collector that is down", lostCollector, []string{problemsThatFailCalls}},
 	{"a used-up rate limit", usedUpRate, []string{`leasehold_problem{kind="cluster_quota"}`,

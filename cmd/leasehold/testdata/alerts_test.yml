@@ -919,18 +919,6 @@ tests:
             exp_annotations:
               summary: "The cluster has no recent backup"
               description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader? With uploads, only one that was read back from the store counts.'
-  - name: "BackupOld: a leader of an earlier release saves them"
-    interval: 5m
-    input_series:
-      - {series: 'leasehold_log_time_seconds{job="leasehold", instance="n1"}', values: "0+300x660"}
-      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n1"}', values: "0x60"}
-      - {series: 'leasehold_scheduled_snapshot_period_seconds{job="leasehold", instance="n1"}', values: "3600x60"}
-      - {series: 'leasehold_scheduled_snapshot_last_timestamp_seconds{job="leasehold", instance="n1"}', values: "0x60"}
-      - {series: 'leasehold_scheduled_snapshot_last_timestamp_seconds{job="leasehold", instance="n2"}', values: "0+300x60"}
-    alert_rule_test:
-      - eval_time: 4h
-        alertname: LeaseholdBackupOld
-        exp_alerts: []
   - name: "BackupOld: log time is three hours behind, and snapshots are saved"
     interval: 5m
     input_series:

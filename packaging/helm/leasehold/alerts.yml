@@ -209,10 +209,9 @@ groups:
           summary: Scheduled snapshots are not saved
           description: The leader tries again each minute, and its log has the error. Is there space in storage.snapshot_dir, and may the node write there?
       # Two periods of the schedule, or a day if no node has one. A node forgets at a restart what it has sent to clients, hence
-      # max_over_time. Nodes of an earlier release export only the time of their scheduled snapshots. All are log times, which can be
-      # days from Prometheus' clock after an outage.
+      # max_over_time. Both are log times, which can be days from Prometheus' clock after an outage.
       - alert: LeaseholdBackupOld
-        expr: max by (job) (leasehold_log_time_seconds) - max by (job) (max_over_time(leasehold_last_backup_timestamp_seconds[26h]) or leasehold_scheduled_snapshot_last_timestamp_seconds) > (2 * max by (job) (leasehold_scheduled_snapshot_period_seconds) + 300 or 26 * 3600 * group by (job) (leasehold_last_backup_timestamp_seconds)) unless max by (job) (leasehold_drill) == 1
+        expr: max by (job) (leasehold_log_time_seconds) - max by (job) (max_over_time(leasehold_last_backup_timestamp_seconds[26h])) > (2 * max by (job) (leasehold_scheduled_snapshot_period_seconds) + 300 or 26 * 3600 * group by (job) (leasehold_last_backup_timestamp_seconds)) unless max by (job) (leasehold_drill) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
