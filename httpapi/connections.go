@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -81,16 +80,6 @@ func (b *connBudget) answer(r *http.Request, status int) (isLast bool) {
 		return open > b.crowd
 	}
 	return tooManyIdle
-}
-
-// before returns a handler that calls answer for the requests outside the API, such as those for the web interface.
-func (b *connBudget) before(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !strings.HasPrefix(r.URL.Path, "/v1/") && b.answer(r, http.StatusOK) {
-			w.Header()["Connection"] = valueClose
-		}
-		next.ServeHTTP(w, r)
-	})
 }
 
 // clientListener limits the number of client connections: others wait in the kernel's queue. It also notices when it can accept none.

@@ -88,21 +88,14 @@ func (l *rateLimiter) send(ctx context.Context, leader string, report []ratelimi
 	return nil
 }
 
-// before returns a handler for connections of other nodes that takes their counts, and leaves all other requests to next.
-func (l *rateLimiter) before(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != exchangePath {
-			next.ServeHTTP(w, r)
-			return
-		}
+// serveExchange merges the counts that another node reports, and responds with the totals.
+func (l *rateLimiter) serveExchange(w http.ResponseWriter, r *http.Request) {
+	var report []ratelimit.Shared
+	if err := json.NewDecoder(io.LimitReader(r.Body, maxExchange)).Decode(&report); err != nil {
+		w.WriteHeader(http.StatusBadRequest)
+		return
+	}
 
-		var report []ratelimit.Shared
-		if err := json.NewDecoder(io.LimitReader(r.Body, maxExchange)).Decode(&report); err != nil {
-			w.WriteHeader(http.StatusBadRequest)
-			return
-		}
-
-		// If the response is lost, the next report makes up for it, because reports contain whole counts.
-		_ = json.NewEncoder(w).Encode(l.counts.Merge(r.Header.Get(headerEntry), report, l.now()))
-	})
+	// If the response is lost, the next report makes up for it, because reports contain whole counts.
+	_ = json.NewEncoder(w).Encode(l.counts.Merge(r.Header.Get(headerEntry), report, l.now()))
 }

@@ -13,14 +13,12 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/labstack/echo/v4"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/clusterapi"
 	"github.com/leasehold/leasehold/httpapi/cork"
 	"github.com/leasehold/leasehold/httpapi/multiplex"
-	"github.com/leasehold/leasehold/httpapi/ui"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/dial"
@@ -46,9 +44,6 @@ const (
 	slowTimeout    = 90 * time.Second
 	slowWrite      = 10 * time.Minute // for sending the response to a slow request, or receiving a streamed body; either may be a snapshot
 )
-
-// bufferedBody is the size below which net/http's HTTP/2 server sends no part of a response before the handler returns, in bytes.
-const bufferedBody = 4 << 10
 
 // DefaultForwardHold is the default for Config.ForwardHold.
 const DefaultForwardHold = 1500 * time.Millisecond
@@ -186,50 +181,9 @@ func New(cfg Config) *Server {
 	cfg.Problems.Watch(health.PolicyUnreadable, s.pipeline.authorize.acls.checkPolicies)
 	cfg.Core.Tokens.MayFreeMemory = s.pipeline.authorize.mayFreeMemory
 
-	// Only the connections of clients get the proxy's header, /debug/pprof and the web interface.
-	s.clientHandler = cfg.ProxyCertificate.before(s.newEcho(false))
-	if cfg.Pprof {
-		s.clientHandler = withDebug(s.clientHandler)
-	}
-	if cfg.UI {
-		s.clientHandler = ui.Handler(s.clientHandler)
-	}
-
-	s.peerHandler = multiplex.NewServer(s.pipeline.limits.before(s.newEcho(true)))
+	s.clientHandler = s.clientRoutes(&cfg)
+	s.peerHandler = multiplex.NewServer(s.peerRoutes())
 	return s
-}
-
-// newEcho returns the handler for the connections of clients, or for those of peers. echo passes every request to the pipeline, which has
-// its own router: that of echo would match the encoded path if there is one.
-func (s *Server) newEcho(peer bool) *echo.Echo {
-	e := echo.New()
-	e.HideBanner = true
-	e.HidePort = true
-	e.IPExtractor = echo.ExtractIPDirect()
-
-	e.RouteNotFound("/*", func(ec echo.Context) error {
-		w := ec.Response()
-		r := ec.Request()
-
-		// Whether a client should connect again depends on the status, so it is decided just before the header is written.
-		if !peer {
-			w.Before(func() {
-				if s.conns.answer(r, w.Status) || s.sheds(w.Status) {
-					w.Header()["Connection"] = valueClose
-				}
-			})
-		}
-
-		s.pipeline.serve(w, r, peer)
-
-		// Nothing of a small response has been sent yet, so over HTTP/2 its header and its body can share one write.
-		stillBuffered := w.Size > 0 && w.Size < bufferedBody
-		if r.ProtoMajor == 2 && r.Method != http.MethodHead && stillBuffered {
-			cork.Next(r.Context())
-		}
-		return nil
-	})
-	return e
 }
 
 // Handler returns the handler for clients.
@@ -257,7 +211,7 @@ func (s *Server) Open(api, peers net.Listener) {
 	if s.tls != nil {
 		api = tls.NewListener(cork.Listener{Listener: api}, s.tls)
 	}
-	s.clients = s.listen(api, s.conns.before(s.clientHandler), s.conns)
+	s.clients = s.listen(api, s.clientHandler, s.conns)
 	s.problems.Watch(health.NoConnections, limited.check)
 
 	if peers != nil {

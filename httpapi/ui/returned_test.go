@@ -10,7 +10,7 @@ import (
 // TestReturn checks that the parameters of an identity provider are put after the "#" of the page's own address, and
 // nowhere else.
 func TestReturn(t *testing.T) {
-	h := ui.Handler(http.NotFoundHandler())
+	h := http.HandlerFunc(ui.Serve)
 
 	for path, want := range map[string]string{
 		"/ui/vault/auth/oidc/oidc/callback?state=a%2Bb&code=c":             "/ui/#/signed-in?code=c&state=a%2Bb",

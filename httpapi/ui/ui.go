@@ -162,26 +162,26 @@ func newFile(name string, plain []byte) (*file, error) {
 	return f, nil
 }
 
-// Handler serves the web interface at /ui/, redirects / and /ui there, and passes all other requests to api. The files contain no data, so
-// they need no authentication; the page gets its data from the API with a token.
-func Handler(api http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch at := r.URL.Path; {
-		case at == "/" || at == "/ui":
-			if !allowMethod(w, r) {
-				return
-			}
-			setHeaders(w.Header())
-			w.Header().Set("Cache-Control", "no-store")
-			http.Redirect(w, r, prefix, http.StatusTemporaryRedirect)
-		case strings.HasPrefix(at, returnPrefix) && strings.HasSuffix(at, returnSuffix):
-			returnToPage(w, r)
-		case strings.HasPrefix(at, prefix):
-			serveFile(w, r, strings.TrimPrefix(at, prefix))
-		default:
-			api.ServeHTTP(w, r)
-		}
-	})
+// Serve serves the paths below /ui/. The files contain no data, so they need no authentication; the page gets its data from the API with a
+// token.
+func Serve(w http.ResponseWriter, r *http.Request) {
+	at := r.URL.Path
+	if strings.HasPrefix(at, returnPrefix) && strings.HasSuffix(at, returnSuffix) {
+		returnToPage(w, r)
+		return
+	}
+	serveFile(w, r, strings.TrimPrefix(at, prefix))
+}
+
+// Redirect sends a browser to the web interface.
+func Redirect(w http.ResponseWriter, r *http.Request) {
+	if !allowMethod(w, r) {
+		return
+	}
+
+	setHeaders(w.Header())
+	w.Header().Set("Cache-Control", "no-store")
+	http.Redirect(w, r, prefix, http.StatusTemporaryRedirect)
 }
 
 // allowMethod reports whether the method is GET or HEAD. If not, it responds with 405.

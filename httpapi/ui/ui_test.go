@@ -48,7 +48,7 @@ func eachFile(t *testing.T, each func(name, text string)) {
 }
 
 func TestFiles(t *testing.T) {
-	h := ui.Handler(http.NotFoundHandler())
+	h := http.HandlerFunc(ui.Serve)
 	eachFile(t, func(name, text string) {
 		w := fetch(h, "GET", "/ui/"+name)
 		if name == "index.html" || name == "js/main.js" { // bundled files differ: TestVersions and TestOneScript check them
@@ -115,7 +115,7 @@ func TestFiles(t *testing.T) {
 // TestVersions checks that all files are in a folder named after their content and that browsers cache them without asking.
 // A node of another version returns its own files, which must not be cached.
 func TestVersions(t *testing.T) {
-	h := ui.Handler(http.NotFoundHandler())
+	h := http.HandlerFunc(ui.Serve)
 	index := fetch(h, "GET", "/ui/")
 	if got := index.Header().Get("Cache-Control"); got != "no-cache" {
 		t.Errorf("the index has Cache-Control %q, want no-cache", got)
@@ -160,7 +160,7 @@ func TestVersions(t *testing.T) {
 
 // TestOneScript checks that a first visit loads only one script, which contains every module and imports none.
 func TestOneScript(t *testing.T) {
-	script := "\n" + fetch(ui.Handler(http.NotFoundHandler()), "GET", "/ui/js/main.js").Body.String()
+	script := "\n" + fetch(http.HandlerFunc(ui.Serve), "GET", "/ui/js/main.js").Body.String()
 	eachFile(t, func(name, _ string) {
 		if n := strings.Count(script, "\n// "+name+"\n"); strings.HasPrefix(name, "js/") && n != 1 {
 			t.Errorf("%s is %d times in the script, want once", name, n)
