@@ -1,7 +1,5 @@
-// Package jsoncodec decodes and encodes the JSON of requests and responses. It is faster than encoding/json and stricter
-// with untrusted input.
+// Package jsoncodec has the API's rules for the JSON of requests and responses. Package jsontext does the reading and the quoting.
 //
 // DecodeObject refuses JSON that parsers interpret differently, such as duplicate names, and objects that are larger than any real request.
-// The functions named Append write to an existing buffer. They allocate only to grow it, and for a string that needs escapes or is not
-// ASCII.
+// Its errors contain positions and names, but no values. The functions named Append write to an existing buffer.
 package jsoncodec

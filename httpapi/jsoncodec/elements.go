@@ -1,84 +1,80 @@
 package jsoncodec
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 
 	"github.com/leasehold/leasehold/backend/field"
 )
 
-// Elements returns the texts of the elements of the list that an object has under name, without decoding them, so that a fault in one of
-// them does not affect the others. Other members of the object are returned as the text of an object. If the list has more than
-// limit elements, the error is ErrTooMany.
+// ErrTooMany means that a list has more elements than allowed.
+var ErrTooMany = errors.New("too many elements")
+
+// Elements returns the texts of the elements of the list that an object has under name, without decoding them, so that one that exceeds a
+// limit does not affect the others. Other members of the object are returned as the text of an object. If the list has more than limit
+// elements, the error is ErrTooMany.
 func Elements(data []byte, name string, limit int) (elements [][]byte, others []byte, err error) {
-	d := &decoder{data: data}
-	if !d.take('{') {
+	t := openTokens(data)
+	defer t.close()
+
+	if first, err := t.next(); err != nil || first.Kind() != '{' {
 		return nil, nil, fmt.Errorf("no object that begins with {%q: [", name)
 	}
 
-	var members [][]byte
+	others = []byte{'{'}
 	found := false
-	for first := true; !d.take('}'); first = false {
-		if !first && !d.take(',') {
-			return nil, nil, d.invalid()
-		}
-
-		// Read the name of the member, and the colon after it.
-		d.space()
-		if d.at == len(data) || data[d.at] != '"' {
-			return nil, nil, d.invalid()
-		}
-		start := d.at
-		member, err := d.text()
+	for {
+		token, err := t.next()
 		if err != nil {
 			return nil, nil, err
 		}
-		if !d.take(':') {
-			return nil, nil, d.invalid()
+		if token.Kind() == '}' {
+			break
 		}
 
-		switch {
+		switch member := token.String(); {
 		case member != name:
-			_, err = d.skip()
-			members = append(members, data[start:d.at])
+			others, err = t.copyMember(others, member)
 		case found:
-			err = fmt.Errorf("%q appears twice", field.CleanText(name))
+			err = errTwice(name)
 		default:
 			found = true
-			elements, err = d.elements(name, limit)
+			elements, err = t.elements(name, limit)
 		}
 		if err != nil {
 			return nil, nil, err
 		}
 	}
 
-	d.space()
-	if d.at != len(data) {
-		return nil, nil, fmt.Errorf("more than one JSON value: send one object; there is extra data at byte %d", d.at)
+	if err := t.checkEnd(); err != nil {
+		return nil, nil, err
 	}
 	if !found {
 		return nil, nil, fmt.Errorf("%q is missing", name)
 	}
-	return elements, fmt.Appendf(nil, "{%s}", bytes.Join(members, []byte(","))), nil
+	return elements, append(others, '}'), nil
 }
 
-// ErrTooMany means that a list has more elements than allowed.
-var ErrTooMany = errors.New("too many elements")
+func errTwice(name string) error { return fmt.Errorf("%q appears twice", field.CleanText(name)) }
+
+// copyMember adds a member with the next value to an object that is still open.
+func (t *tokens) copyMember(object []byte, name string) ([]byte, error) {
+	value, err := t.skip()
+	if len(object) > len("{") {
+		object = append(object, ',')
+	}
+	object = append(AppendString(object, name), ':')
+	return append(object, value...), err
+}
 
 // elements reads a list of at most limit elements, and returns their texts. name is the member that it belongs to, for errors.
-func (d *decoder) elements(name string, limit int) ([][]byte, error) {
-	if !d.take('[') {
+func (t *tokens) elements(name string, limit int) (list [][]byte, err error) {
+	if first, err := t.next(); err != nil || first.Kind() != '[' {
 		return nil, fmt.Errorf("%q is not a list", name)
 	}
 
-	var list [][]byte
-	if d.take(']') {
-		return list, nil
-	}
-
-	for {
-		text, err := d.skip()
+	for t.PeekKind() != ']' {
+		text, err := t.skip()
 		if err != nil {
 			return nil, err
 		}
@@ -86,63 +82,8 @@ func (d *decoder) elements(name string, limit int) ([][]byte, error) {
 			return nil, ErrTooMany
 		}
 		list = append(list, text)
-
-		if d.take(']') {
-			return list, nil
-		}
-		if !d.take(',') {
-			return nil, d.invalid()
-		}
 	}
-}
 
-// skip passes over one value and returns its text. It checks only what is needed to find the end.
-func (d *decoder) skip() ([]byte, error) {
-	d.space()
-	start, depth := d.at, 0
-	for d.at < len(d.data) {
-		switch c := d.data[d.at]; c {
-		case '"':
-			if err := d.skipText(); err != nil {
-				return nil, err
-			}
-			continue
-		case '{', '[':
-			depth++
-		case '}', ']', ',':
-			// Outside of all brackets, the character follows a string, a number or a word, and is no part of it.
-			if depth == 0 {
-				if d.at == start {
-					return nil, d.invalid()
-				}
-				return d.data[start:d.at], nil
-			}
-
-			// A comma inside of brackets closes nothing. The break only leaves the switch.
-			if c == ',' {
-				break
-			}
-			depth--
-			if depth == 0 {
-				d.at++
-				return d.data[start:d.at], nil
-			}
-		}
-		d.at++
-	}
-	return nil, errUnexpectedEnd
-}
-
-// skipText passes over the string whose opening quote is at the current position.
-func (d *decoder) skipText() error {
-	for d.at++; d.at < len(d.data); d.at++ {
-		switch d.data[d.at] {
-		case '\\':
-			d.at++
-		case '"':
-			d.at++
-			return nil
-		}
-	}
-	return errUnexpectedEnd
+	_, err = t.next()
+	return list, err
 }

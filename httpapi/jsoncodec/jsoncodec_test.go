@@ -29,11 +29,11 @@ func TestDecodeObject(t *testing.T) {
 	for in, want := range map[string]string{
 		`{"a":[1,{"b":null}],"c":{},"d":"x\u00e9","e":true,"f":false}`: "",
 		` {} `: "", "": "", "  ": "", "null": "",
-		`nul`: "invalid character at byte 0", `nullx`: "more than one JSON value: send one object; there is extra data at byte 4",
+		`nul`: "unexpected EOF", `nullx`: "more than one JSON value: send one object; there is extra data at byte 4",
 		`{"a" 1}`:  "invalid character at byte 5",
-		`{"a":1,}`: "invalid character at byte 7", `{,}`: "invalid character at byte 1", `{"a":[1,]}`: "invalid character at byte 8",
-		`{"a":01}`: "invalid number at byte 5", `{"a":1e}`: "invalid number at byte 5", `{"a":-}`: "invalid number at byte 5",
-		`{"a":tru}`: "invalid character at byte 8", `{"a":"\x"}`: "invalid escape in the string at byte 5",
+		`{"a":1,}`: "invalid character at byte 6", `{,}`: "invalid character at byte 1", `{"a":[1,]}`: "invalid character at byte 7",
+		`{"a":01}`: "invalid character at byte 6", `{"a":1e}`: "invalid character at byte 7", `{"a":-}`: "invalid character at byte 6",
+		`{"a":tru}`: "invalid character at byte 8", `{"a":"\x"}`: "invalid character at byte 6", `{1:2}`: "invalid character at byte 1",
 		"{\"a\":\"\n\"}": "invalid character at byte 6", "{\"a\":\"\xff\"}": "not valid UTF-8", `{"a":`: "unexpected EOF",
 		`{"a":1`: "unexpected EOF", `{"a":"x\`: "unexpected EOF", `{"x":{"a":1,"a":2}}`: `"a" appears twice`,
 		`{"a":` + strings.Repeat("1", 65) + `}`: "the number at byte 5 has more than 64 characters",
@@ -113,9 +113,11 @@ func TestAppendMembers(t *testing.T) {
 
 func TestElements(t *testing.T) {
 	tests := []struct{ body, want string }{
-		{`{"items":[{"a":"]}\""},[1,{}], 7 ,"x"]}`, `{"a":"]}\""}|[1,{}]|7 |"x"`},
+		{`{"items":[{"a":"]}\""},[1,{}], 7 ,"x"]}`, `{"a":"]}\""}|[1,{}]|7|"x"`},
 		{` {"note":{"items":[1]},"items":[]} `, `; others {"note":{"items":[1]}}`},
-		{`{"items":[{"a":nonsense}, {"b":1}]}`, `{"a":nonsense}|{"b":1}`}, // the fault belongs to the first alone
+		{`{"a":1,"items":[],"b":"c"}`, `; others {"a":1,"b":"c"}`},
+		{`{"items":[{"a":1,"a":2}, {"b":1}]}`, `{"a":1,"a":2}|{"b":1}`}, // the fault belongs to the first alone
+		{`{"items":[{"a":nonsense}, {"b":1}]}`, `error: invalid character at byte 16`},
 		{`{"items":[1,2,3,4,5]}`, `error: too many elements`},
 		{`{"items":[{"a":1`, `error: unexpected EOF`},
 		{`{"items":[1],"items":[2]}`, `error: "items" appears twice`},
@@ -123,7 +125,7 @@ func TestElements(t *testing.T) {
 		{`{}`, `error: "items" is missing`},
 		{`[1]`, `error: no object that begins with {"items": [`},
 		{`{"items":[1]} {}`, `error: more than one JSON value: send one object; there is extra data at byte 14`},
-		{`{"items":[1,]}`, `error: invalid character at byte 12`},
+		{`{"items":[1,]}`, `error: invalid character at byte 11`},
 	}
 
 	for _, tt := range tests {

@@ -330,6 +330,8 @@ var restricted = []struct {
 	{"github.com/hashicorp/raft-boltdb", []string{"cluster"}},
 	{"go.etcd.io/bbolt", []string{"cluster"}},
 	{"github.com/labstack/echo", []string{"httpapi"}},
+	{"github.com/go-json-experiment/json", []string{"httpapi/jsoncodec"}},
+	{"github.com/go-faster/jx", []string{"internal/audit"}},
 	{"github.com/tidwall/btree", []string{"fsm/ordered", "fsm/prefixtree"}},
 	{"google.golang.org/protobuf", []string{"fsm"}},
 	{"github.com/hashicorp/hcl", []string{"internal/policy", "internal/config", "cmd/leasehold"}},
