@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -23,12 +24,11 @@ func (d discard) Write(b []byte) (int, error) { return len(b), nil }
 func (d discard) WriteHeader(int)             {}
 
 func benchmark(b *testing.B, path, body string, asRoot bool) {
-	benchmarkUnder(b, path, body, asRoot, "")
+	benchmarkUnder(b, newRig(b), path, body, asRoot, "")
 }
 
-// benchmarkUnder is benchmark for a token whose rule for the path has additional restrictions.
-func benchmarkUnder(b *testing.B, path, body string, asRoot bool, more string) {
-	r := newRig(b)
+// benchmarkUnder is benchmark on a rig of the caller's, and for a token whose rule for the path has additional restrictions.
+func benchmarkUnder(b *testing.B, r *rig, path, body string, asRoot bool, more string) {
 	r.Enable("locks/", "lease", lease.MountConfig{})
 	token := "root"
 	if !asRoot {
@@ -56,7 +56,7 @@ func BenchmarkIssue(b *testing.B) { benchmark(b, "locks/build/42", `{"ttl":"1h"}
 
 // BenchmarkIssueWithRestrictedParameters is BenchmarkIssue with a rule that restricts parameters.
 func BenchmarkIssueWithRestrictedParameters(b *testing.B) {
-	benchmarkUnder(b, "locks/build/42", `{"ttl":"1h","renewable":false}`,
+	benchmarkUnder(b, newRig(b), "locks/build/42", `{"ttl":"1h","renewable":false}`,
 		false, `denied_parameters = { "ttl" = ["720h", "30d"], "labels" = [] }`)
 }
 
@@ -114,4 +114,22 @@ func BenchmarkBatch(b *testing.B) {
 			benchmark(b, "sys/leases/batch", `{"items":[`+strings.Repeat(item+",", 999)+item+`]}`, false)
 		})
 	}
+}
+
+// BenchmarkAudited measures a lookup and a batch of 1,000 lookups, with an audit device that writes to a file.
+func BenchmarkAudited(b *testing.B) {
+	const item = `{"operation":"lookup","lease_id":"$id"}`
+	run := func(name, path, body string) {
+		b.Run(name, func(b *testing.B) {
+			r := newRig(b)
+			device := fmt.Sprintf(`{"type":"file","options":{"file_path":%q}}`, filepath.Join(b.TempDir(), "audit.log"))
+			if a := r.root("PUT", "sys/audit/file", device); a.status != http.StatusNoContent {
+				b.Fatalf("enable the device: got %d %s", a.status, a.text)
+			}
+			benchmarkUnder(b, r, path, body, false, "")
+		})
+	}
+
+	run("lookup", "sys/leases/lookup", `{"lease_id":"$id"}`)
+	run("batch", "sys/leases/batch", `{"items":[`+strings.Repeat(item+",", 999)+item+`]}`)
 }
