@@ -15,6 +15,5 @@
 //     leads calls Destroy until it succeeds or the lease is revoked by force. Both calls can be repeated after a failover. So Create
 //     must be repeatable, and Destroy must treat an absent object as success.
 //   - It schedules work at its target only as a Task or a Rotator. The leader runs those while it is allowed to touch the target.
-//   - What older members could not serve waits for a feature level: a type of mount through Spec.Level, a single setting through
-//     Request.RequireLevel.
+//   - What older members could not serve waits for a feature level. For a setting, the engine calls Request.RequireLevel.
 package backend

@@ -53,7 +53,7 @@ type Round struct {
 	// this mount, then those of its type. It reads the current state: an object that was listed before and has none of them is an orphan.
 	Leases iter.Seq[*lease.Lease]
 	// LiveAt counts leases as Request.Live does, but those whose Plan named the connection. "" counts those without one, such as leases
-	// from below feature.Connections.
+	// from a release before 0.6.0.
 	LiveAt func(connection string) int
 	// Active returns a lease if it is active now, else nil. A lease stops being active before its object is destroyed.
 	Active func(id string) *lease.Lease

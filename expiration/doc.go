@@ -25,8 +25,8 @@
 //     outage, the leases that wait for a retry become due without waiting for their pauses, irrevocable leases too.
 //   - Only failures of the target open a breaker: not permanent errors, not errors before the call, and not failures of leases that are
 //     irrevocable already. The state records whether a breaker is open (lease.Mount.Outages), so that the next leader begins with a probe.
-//   - A lease that only has to wait at a target that works (backend.Waiting) opens no breaker. From feature.LockWaits on, such waits do
-//     not make it irrevocable either.
+//   - A lease that only has to wait at a target that works (backend.Waiting) opens no breaker. Such waits do not make it
+//     irrevocable either.
 //   - The same holds for a lease whose target throttles (backend.Throttled), which also closes no breaker. Each such response pauses the
 //     endpoint, for ten seconds at most, and it gets fewer calls at a time until they succeed again. Leases that are revoked by force do
 //     not wait for that.

@@ -14,7 +14,6 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -39,7 +38,7 @@ type disabler struct {
 
 // withDisabler gives the mount a/ n leases that expire in a minute.
 func (r *rig) withDisabler(n int, conf lease.MountConfig) *disabler {
-	r.must(&command.SetFeatureLevel{Level: feature.LockOuts}, &command.TuneMount{Id: "a", Config: fsm.ConfigRecord(conf)})
+	r.must(&command.TuneMount{Id: "a", Config: fsm.ConfigRecord(conf)})
 	for i := range n {
 		r.target(id("a/creds", i), time.Minute)
 	}

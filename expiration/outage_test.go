@@ -399,7 +399,6 @@ func TestS16_ForceDoesNotWaitForTheTarget(t *testing.T) {
 
 func TestARecoveryLeavesTheLaterTurnsOfASlowJob(t *testing.T) {
 	bubble(t, func(r *rig) {
-		r.must(&command.SetFeatureLevel{Level: 5})
 		r.issueMany(400, time.Hour, 0)
 		r.must(&command.PaceJob{Job: r.must(revocationOfA())[0].Job.ID, Rate: 1})
 		begun := time.Now()

@@ -27,7 +27,7 @@ func newPlanner(t *testing.T, mounts ...*command.EnableMount) *planner {
 	p := &planner{rig: &rig{t: t, state: fsm.New(), backend: fake.New()}, now: t0}
 	p.do(&command.Init{ClusterId: "c", TokenMount: mount("token", "auth/token/", "token"), Root: fsm.TokenRecord(
 		&lease.Token{Hash: root, Accessor: "acc", LeaseID: "auth/token/root/h", Path: "auth/token/root", Policies: []string{"root"}})},
-		&command.Epoch{Term: 1})
+		&command.Epoch{Term: 1}, &command.SetFeatureLevel{Level: lowestLevel})
 	for _, m := range mounts {
 		p.do(m)
 	}
@@ -278,8 +278,12 @@ func TestPlanExpireServesEveryMount(t *testing.T) {
 
 func TestPlanSweeps(t *testing.T) {
 	p := newPlanner(t, mount("locks", "locks/", "lease"))
+
+	// Each job has its own prefix, because a repeated revocation would continue the open job.
+	opened := 0
 	open := func() {
-		p.do(&command.OpenJob{Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: "locks/x"}})
+		opened++
+		p.do(&command.OpenJob{Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: id("locks", opened)}})
 	}
 
 	open()

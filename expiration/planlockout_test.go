@@ -9,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/testseed"
 	"github.com/leasehold/leasehold/internal/testsize"
@@ -17,16 +16,11 @@ import (
 
 func anyType(string) bool { return true }
 
-func TestLockOutWaitsForItsLevelAndABacklog(t *testing.T) {
+func TestLockOutWaitsForABacklog(t *testing.T) {
 	p := newPlanner(t, fakeMount("a", lease.MountConfig{}), fakeMount("b", lease.MountConfig{}))
 	p.revoking("a/creds", 65)
 	p.revoking("b/creds", 64)
 	busy := &expiration.InProgress{CanLockOut: anyType}
-	p.do(&command.SetFeatureLevel{Level: feature.LockOuts - 1})
-	if got := p.plan(busy).Batches; len(got) > 0 {
-		t.Errorf("batches below their feature level: %v", got)
-	}
-	p.do(&command.SetFeatureLevel{Level: feature.LockOuts})
 	if got := p.plan(busy).Batches; len(got) != 1 || len(got[0].IDs) != 65 {
 		t.Errorf("batches %v, want one with all leases of a", got)
 	}
@@ -34,7 +28,6 @@ func TestLockOutWaitsForItsLevelAndABacklog(t *testing.T) {
 
 func TestLockOutLeavesTheBacklogOfAPacedJob(t *testing.T) {
 	p := newPlanner(t, fakeMount("a", lease.MountConfig{}))
-	p.do(&command.SetFeatureLevel{Level: feature.LockOuts})
 	p.add("a/creds", 200, time.Hour)
 	job := p.do(revokeAll(false))[0].Job.ID
 	p.do(&command.PaceJob{Job: job, Rate: 10}, &command.Sweep{Epoch: 1, Job: job, Limit: 500})
@@ -96,7 +89,7 @@ const backlogSize = 40
 // randomBacklog returns a state whose leases are in all stages of their revocation.
 func randomBacklog(t *testing.T, rng *rand.Rand, conf lease.MountConfig) *planner {
 	p := newPlanner(t, fakeMount("a", conf))
-	p.do(&command.SetFeatureLevel{Level: feature.LockOuts}, reserve("a/creating/0", time.Hour))
+	p.do(reserve("a/creating/0", time.Hour))
 	p.add("a/creds", backlogSize, time.Hour)
 	job := p.do(revokeAll(false))[0].Job.ID
 

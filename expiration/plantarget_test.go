@@ -9,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -97,7 +96,6 @@ func TestPlanClaimsOfATargetThatIsDown(t *testing.T) {
 // open, and the target's other credentials would live on for as long as the pause.
 func TestARequestedRetryThatAPauseHoldsTakesNoProbesPlace(t *testing.T) {
 	p := newPlanner(t, fakeMount("a", lease.MountConfig{}))
-	p.do(&command.SetFeatureLevel{Level: feature.FirmPauses})
 	p.add("a/held", 1, time.Hour)
 	held := id("a/held", 0)
 

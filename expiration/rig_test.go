@@ -24,6 +24,9 @@ import (
 	"github.com/leasehold/leasehold/internal/testseed"
 )
 
+// lowestLevel is the lowest feature level at which a leader runs its duties. Tests begin there, and raise it if they need to.
+const lowestLevel = 15
+
 // rig consists of a state, a log in front of it and a backend behind it. It uses the time of the synctest bubble.
 type rig struct {
 	t       testing.TB
@@ -59,7 +62,8 @@ func bubble(t *testing.T, fn func(r *rig)) {
 		r := &rig{t: t, state: fsm.New(), backend: fake.New(), term: 1, rng: rand.New(rand.NewPCG(testseed.Get(t), 0))}
 		r.must(&command.Init{ClusterId: "c", TokenMount: mount("token", "auth/token/", "token"), Root: fsm.TokenRecord(
 			&lease.Token{Hash: root, Accessor: "acc", LeaseID: "auth/token/root/h", Path: "auth/token/root", Policies: []string{"root"}})},
-			&command.Epoch{Term: 1}, mount("a", "a/", "fake"), mount("b", "b/", "fake"), mount("locks", "locks/", "lease"))
+			&command.Epoch{Term: 1}, &command.SetFeatureLevel{Level: lowestLevel},
+			mount("a", "a/", "fake"), mount("b", "b/", "fake"), mount("locks", "locks/", "lease"))
 		fn(r)
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/testsize"
 )
@@ -163,7 +162,6 @@ func TestBusyMountsOfOneTenantLeaveAnotherItsWorkers(t *testing.T) {
 
 func TestHangingBatchesOfOneTenantDelayNoLockOutOfAnother(t *testing.T) {
 	bubble(t, func(r *rig) {
-		r.must(&command.SetFeatureLevel{Level: feature.LockOuts})
 		for _, m := range r.loudMounts(2*expiration.MaxBatches, "fake", lease.MountConfig{RevokeConcurrency: 2}) {
 			r.fill(m, 20, time.Second)
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -32,7 +31,6 @@ func (d destroyer) Destroy(_ context.Context, of *backend.Destruction) error {
 
 // leadWith runs a leader whose calls go to destroy.
 func (r *rig) leadWith(destroy func(leaseID string) error) {
-	r.must(&command.SetFeatureLevel{Level: feature.LockWaits})
 	r.lead(2, func(cfg *expiration.Config) {
 		cfg.Backends = backend.NewRegistry(r.backend.With(destroyer{r.backend, destroy}))
 	})

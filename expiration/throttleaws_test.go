@@ -15,7 +15,6 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/simnet"
 	"github.com/leasehold/leasehold/internal/testsize"
@@ -136,7 +135,7 @@ func newIAMMount(r *rig) *iamMount {
 	r.t.Cleanup(m.server.Close)
 	r.t.Cleanup(func() { m.engine.Close() })
 
-	r.must(&command.SetFeatureLevel{Level: feature.LockWaits}, mount("aws", "aws/", "aws"))
+	r.must(mount("aws", "aws/", "aws"))
 	m.write("config/root", map[string]any{
 		"access_key": m.server.Key.ID, "secret_key": m.server.Key.Secret, "iam_endpoint": m.server.URL, "sts_endpoint": m.server.URL,
 	})

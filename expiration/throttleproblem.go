@@ -12,7 +12,7 @@ import (
 )
 
 // throttledTooLong is how long a target may throttle the revocation of one credential before that is a problem. Throttling opens no breaker
-// and, from feature.LockWaits on, makes no lease irrevocable, so the problems that report those would not show it.
+// and makes no lease irrevocable, so the problems that report those would not show it.
 const throttledTooLong = 10 * time.Minute
 
 // throttleWatch follows one throttled lease of each endpoint until it gets through, and then the next one that is throttled. So it ends

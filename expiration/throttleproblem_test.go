@@ -10,8 +10,6 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/expiration"
-	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/feature"
 )
 
 func TestACredentialThatIsThrottledWithoutEndIsAProblem(t *testing.T) {
@@ -20,7 +18,6 @@ func TestACredentialThatIsThrottledWithoutEndIsAProblem(t *testing.T) {
 		r.target("a/brief/1", time.Second)
 		r.target("a/stuck/1", 2*time.Second)
 		r.target("b/stuck/1", 2*time.Second)
-		r.must(&command.SetFeatureLevel{Level: feature.LockWaits})
 
 		var accepted atomic.Value
 		accepted.Store("none")

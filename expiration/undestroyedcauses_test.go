@@ -54,7 +54,6 @@ func TestLeasesCountAsUndestroyedWithoutABreak(t *testing.T) {
 
 func TestAJobThatKeepsToItsRateHasNoUndestroyedLeases(t *testing.T) {
 	bubble(t, func(r *rig) {
-		r.must(&command.SetFeatureLevel{Level: 5})
 		r.issueMany(400, time.Hour, 0)
 		r.must(&command.PaceJob{Job: r.must(revocationOfA())[0].Job.ID, Rate: 1})
 		r.lead(2, nil)

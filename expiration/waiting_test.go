@@ -11,7 +11,6 @@ import (
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -27,10 +26,9 @@ func (s scripted) Destroy(_ context.Context, d *backend.Destruction) error {
 
 var errLocked = backend.Waiting(errors.New("a table is locked"))
 
-// waitingRig runs a leader at a feature level, with one lease that ends at once.
-func waitingRig(t *testing.T, level uint32, response func(attempt int) error, test func(r *rig, id string)) {
+// waitingRig runs a leader with one lease that ends at once.
+func waitingRig(t *testing.T, response func(attempt int) error, test func(r *rig, id string)) {
 	bubble(t, func(r *rig) {
-		r.must(&command.SetFeatureLevel{Level: level})
 		r.target("a/creds/1", time.Second)
 		defer r.lead(2, func(cfg *expiration.Config) {
 			cfg.Backends = backend.NewRegistry(r.backend.With(scripted{r.backend, response}))
@@ -51,7 +49,7 @@ func TestWaitingMakesNoLeaseIrrevocable(t *testing.T) {
 		return errors.New("down")
 	}
 
-	waitingRig(t, feature.LockWaits, response, func(r *rig, id string) {
+	waitingRig(t, response, func(r *rig, id string) {
 		time.Sleep(3 * time.Hour)
 		switch l := r.lease(id); {
 		case l.Status != lease.Revoking:
@@ -77,28 +75,14 @@ func TestWaitingMakesNoLeaseIrrevocable(t *testing.T) {
 
 func TestAnIrrevocableLeaseThatOnlyWaitsIsTriedSoon(t *testing.T) {
 	responses := []error{backend.Permanent(errors.New("no owner")), errLocked, nil}
-	waitingRig(t, feature.LockWaits, func(attempt int) error { return responses[attempt-1] }, func(r *rig, id string) {
+	waitingRig(t, func(attempt int) error { return responses[attempt-1] }, func(r *rig, id string) {
 		r.waitGone(id, lease.IrrevocableRetry+10*time.Minute)
-	})
-}
-
-// Members of an earlier level would count the attempt, so the leader does too.
-func TestWaitingCountsBelowItsFeatureLevel(t *testing.T) {
-	waitingRig(t, feature.LockWaits-1, func(int) error { return errLocked }, func(r *rig, id string) {
-		time.Sleep(30 * time.Minute)
-		_, fails := proposed[*command.Fail](r)
-		if l := r.lease(id); l.Status != lease.Irrevocable {
-			r.t.Errorf("status = %s, want %s", l.Status, lease.Irrevocable)
-		}
-		if fails[0].Waiting {
-			r.t.Errorf("got the command %v, want it without the field Waiting", fails[0])
-		}
 	})
 }
 
 func TestACredentialThatStillWorksIsTriedOftenHoweverLongItWaits(t *testing.T) {
 	blocked := backend.WaitingUrgently(errors.New("a backup runs"))
-	waitingRig(t, feature.LockWaits, func(int) error { return blocked }, func(r *rig, id string) {
+	waitingRig(t, func(int) error { return blocked }, func(r *rig, id string) {
 		time.Sleep(time.Hour)
 		if l := r.lease(id); l.Status != lease.Revoking {
 			r.t.Errorf("status = %s with %+v, want %s", l.Status, l.Ending, lease.Revoking)

@@ -8,7 +8,6 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
@@ -35,8 +34,8 @@ var emptyings = map[string]func(mountID string) fsm.Command{
 }
 
 // beingEmptied returns a rig whose mount team/m stays in the middle of its emptying, since no leader runs the job.
-func beingEmptied(t *testing.T, level uint32, engine, how string) *rig {
-	o := lessortest.Options{FeatureLevel: level}
+func beingEmptied(t *testing.T, engine, how string) *rig {
+	var o lessortest.Options
 	for _, b := range all.List(dialtest.InMemory()) {
 		if b.Spec().Type == engine {
 			o.Backends = append(o.Backends, b)
@@ -64,7 +63,7 @@ func TestAConnectionCanBeCorrectedWhileItsMountIsEmptied(t *testing.T) {
 	for engine, writes := range corrections {
 		for how := range emptyings {
 			t.Run(engine+", "+how, func(t *testing.T) {
-				r, older := beingEmptied(t, feature.Corrections, engine, how), beingEmptied(t, feature.Corrections-1, engine, how)
+				r := beingEmptied(t, engine, how)
 
 				for _, c := range writes {
 					if got := r.root("POST", "team/m/"+c.path, c.body); got.status/100 != 2 {
@@ -76,8 +75,6 @@ func TestAConnectionCanBeCorrectedWhileItsMountIsEmptied(t *testing.T) {
 						t.Errorf("read %s: got %s, want %s", c.path, got.text, c.shown)
 					}
 				}
-
-				want(t, "at the level before", older.root("POST", "team/m/"+writes[0].path, writes[0].body), 404)
 			})
 		}
 	}
@@ -85,7 +82,7 @@ func TestAConnectionCanBeCorrectedWhileItsMountIsEmptied(t *testing.T) {
 
 func TestAMountThatIsEmptiedStoresNothingButItsConnection(t *testing.T) {
 	for how := range emptyings {
-		r := beingEmptied(t, feature.Corrections, "aws", how)
+		r := beingEmptied(t, "aws", how)
 		want(t, how, r.root("POST", "team/m/config/lease", `{"lease":"1h","lease_max":"2h"}`), 404)
 	}
 }

@@ -99,7 +99,7 @@ func BodyBudget(s *Server) int64 {
 // InFlight returns the bytes that all requests hold of the node's budget.
 func InFlight(s *Server) int64 {
 	r, t := s.pipeline.running, s.pipeline.targetCalls
-	return r.uncounted.Load() + r.limit.Used() + BodyBudget(s) + ResponseBudget(s) + t.served.Used() + t.forwarded.Used() + t.older.Used()
+	return r.uncounted.Load() + r.limit.Used() + BodyBudget(s) + ResponseBudget(s) + t.served.Used() + t.forwarded.Used()
 }
 
 // WaiterMemory is what a call is charged while it waits for a lock.

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/lock"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/httpapi/multiplex"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -46,7 +47,8 @@ func newFailover(t *testing.T, entry, next string, more ...backend.Backend) *fai
 	f.servers = map[string]*httpapi.Server{"n1": r.server, "n2": r.serverOf(second, f.cores["n2"])}
 	peers := map[string]string{}
 	for id, n := range f.nodes {
-		peers[id] = r.serve(f.losing(f.servers[id].PeerHandler())).addr
+		// The shared connections end in front of losing, which would otherwise not see the single requests on them.
+		peers[id] = r.serve(multiplex.NewServer(f.losing(f.servers[id].PeerHandler()))).addr
 		n.host, n.peers = r.network.Host(id), peers
 		t.Cleanup(func() { f.servers[id].Close(context.Background()) })
 	}

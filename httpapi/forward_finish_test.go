@@ -18,7 +18,6 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -244,20 +243,6 @@ func TestASecretThatCannotBeGivenAgain(t *testing.T) {
 		f.must("POST", "sys/auth/oidc", `{"type":"jwt"}`)
 		f.loseResponse.Store(true)
 		want(t, "a callback", f.ask("GET", "auth/oidc/oidc/callback?state=s&code=c", "", ""), 504)
-		time.Sleep(electionTime)
-	})
-}
-
-func TestT30_CallsAreNotContinuedBelowTheirLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRigWith(t, lessortest.Options{FeatureLevel: feature.FinishedCalls - 1})
-		r.Enable("plain/", "lease", lease.MountConfig{})
-		r.Proposer.CrashAt(0, lessortest.LoseAfter)
-		time.AfterFunc(electionTime, r.Proposer.Elect)
-		want(t, "issue", r.root("POST", "plain/a", ""), 504)
-		if highest := r.Proposer.HighestLevel(); highest >= feature.FinishedCalls {
-			t.Errorf("a command needs the level %d", highest)
-		}
 		time.Sleep(electionTime)
 	})
 }

@@ -10,20 +10,8 @@ import (
 
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
-
-// multiplex records both nodes as members of this release, so that their small requests share a connection.
-func (f *failover) multiplex() {
-	f.t.Helper()
-	for id := range f.nodes {
-		if _, err := f.Proposer.Propose(f.t.Context(), &command.PutNode{Id: id, FeatureLevel: feature.Current}); err != nil {
-			f.t.Fatal(err)
-		}
-	}
-}
 
 // transferAt begins a transfer of leadership at the n-th command from now on: the leader refuses commands while it is still ready.
 func (f *failover) transferAt(n int) {
@@ -45,7 +33,6 @@ func TestS25_ACallIsFinishedAcrossATransfer(t *testing.T) {
 				for n, struck := 0, true; struck; n++ {
 					synctest.Test(t, func(t *testing.T) {
 						f := newFailover(t, entry, "n2")
-						f.multiplex()
 						do := prepare(f)
 						f.transferAt(n)
 						do()
@@ -84,7 +71,6 @@ func TestACallThatWasQueuedBehindAHangingDiskGoesToTheSuccessor(t *testing.T) {
 func TestANodeThatIsElectedWhileItStopsServesTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFailover(t, "n1", "n2")
-		f.multiplex()
 		api := f.listen()
 		f.servers["n2"].Open(api, nil)
 

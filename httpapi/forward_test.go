@@ -37,7 +37,7 @@ func newPair(t *testing.T) *pair { return newPairOf(t, newRig(t)) }
 
 func newPairOf(t *testing.T, leader *rig) *pair {
 	p := &pair{rig: leader, replica: fsm.New()}
-	for _, id := range []string{"n1", "n2", "n3"} { // all others are taken for older ones
+	for _, id := range []string{"n1", "n2", "n3"} {
 		if _, err := p.Proposer.Propose(t.Context(), &command.PutNode{Id: id, FeatureLevel: feature.Current}); err != nil {
 			t.Fatal(err)
 		}
@@ -241,14 +241,15 @@ func TestNoForwardingIsARedirect(t *testing.T) {
 func TestS25_ARequestThatMayHaveArrivedIsNotSentAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
-		for _, c := range []struct{ leader, method, path, key string }{
-			{"n3", "GET", "db/creds/r", ""}, {"n3", "POST", "locks/x", ""},
-			{"n3", "POST", "locks/x", "idempotency-key"}, {"n3", "DELETE", "sys/mounts/x", ""},
-			{"older", "POST", "locks/x", ""}, {"older", "POST", "locks/x", "idempotency-key"},
+		for _, c := range []struct{ method, path, key string }{
+			// These share a connection.
+			{"POST", "locks/x", ""}, {"POST", "locks/x", "idempotency-key"},
+			// These wait for a target, and have a connection of their own.
+			{"GET", "db/creds/r", ""}, {"POST", "db/creds/r", "idempotency-key"}, {"DELETE", "sys/mounts/x", ""},
 		} {
 			var mu sync.Mutex
 			seen, warm := 0, true
-			var handler http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				mu.Lock()
 				defer mu.Unlock()
 				if warm { // leaves an idle connection that is used again
@@ -260,14 +261,11 @@ func TestS25_ARequestThatMayHaveArrivedIsNotSentAgain(t *testing.T) {
 			})
 
 			shared := multiplex.NewServer(handler)
-			if c.leader != "older" {
-				handler = shared
-			}
-			l, server := p.listen(), &http.Server{Handler: handler}
+			l, server := p.listen(), &http.Server{Handler: shared}
 			go server.Serve(l)
-			p.follower.change(func(n *node) { n.leader, n.peers = c.leader, map[string]string{c.leader: l.Addr().String()} })
+			p.follower.change(func(n *node) { n.leader, n.peers = "n3", map[string]string{"n3": l.Addr().String()} })
 
-			want(t, "warm up", p.via("POST", "locks/warm", "root", ""), 200)
+			want(t, "warm up", p.via(c.method, c.path, "root", ""), 200)
 
 			a := p.via(c.method, c.path, "root", "", func(r *http.Request) {
 				if c.key != "" {

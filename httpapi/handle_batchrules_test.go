@@ -54,7 +54,7 @@ func TestRateLimitsCountItemsOnce(t *testing.T) {
 			{"at a follower", batch(follower, batchOf(30, issue, `{"operation":"lookup","lease_id":"none"}`)), "map[200:20 400:30 429:10]"},
 			{"with a forged header", batch(follower, batchOf(3, issue), header("X-Leasehold-Limited-Items", "items=")), "map[429:3]"},
 			{"the leader has counted none of them", batch(leader, batchOf(15, issue)), "map[200:15]"},
-			{"from an older node, which counts no items", batch(p.server.PeerHandler(), batchOf(15, issue),
+			{"from a node that has not counted the items", batch(p.server.PeerHandler(), batchOf(15, issue),
 				header("X-Leasehold-Client-Addr", "192.0.2.1:1")), "map[200:5 429:10]"},
 			{"a namespace counts a batch once", batch(follower, batchOf(9, other)), "map[200:9]"},
 			{"and a second time", batch(follower, batchOf(9, other)), "map[200:9]"},

@@ -15,17 +15,12 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/lock"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
 // lockRig returns a leader with a lock mount at mutex/, and a follower.
 func lockRig(t *testing.T) (*rig, http.Handler) {
 	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{lock.New()}})
-	if _, err := r.Proposer.Propose(t.Context(), &command.PutNode{Id: "n1", FeatureLevel: feature.Current}); err != nil {
-		t.Fatal(err)
-	}
 	n := r.newFollower(r.State, r.server.PeerHandler())
 	follower := newServer(n)
 	t.Cleanup(func() { follower.Close(context.Background()) })
@@ -157,7 +152,5 @@ func TestLocksRefuseWhatIsPastTheirLimits(t *testing.T) {
 		}
 		want(t, "a high maximum", r.root("POST", "sys/mounts/mutex/tune", `{"max_lease_ttl":"11m"}`), 400)
 		want(t, "an empty safeguard", r.root("POST", "sys/locks/break/mutex/a", `{"fencing_token":""}`), 400)
-		old := newRigWith(t, lessortest.Options{Backends: []backend.Backend{lock.New()}, FeatureLevel: feature.Locks - 1})
-		want(t, "an older member", old.root("POST", "sys/mounts/mutex", `{"type":"lock"}`), 503)
 	})
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
-// newRigForAlex returns a rig at a feature level, with the namespace team and an engine at team/db.
-func newRigForAlex(t *testing.T, level uint32) *rig {
-	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{userpass.New()}, FeatureLevel: level})
+// newRigForAlex returns a rig with the namespace team and an engine at team/db.
+func newRigForAlex(t *testing.T) *rig {
+	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{userpass.New()}})
 	want(t, "the namespace", r.root("POST", "sys/namespaces/team", ""), 200)
 	want(t, "the engine", r.root("POST", "team/sys/mounts/db", `{"type":"fake"}`), 204)
 	return r
@@ -58,7 +58,7 @@ func homeIn(t testing.TB, got reply) string {
 
 func TestALeaseTellsPeopleOfOneNameApartAlsoOnceTheirTokensAreGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRigForAlex(t, feature.Current)
+		r := newRigForAlex(t)
 		guest, local := r.logInAlex(""), r.logInAlex("team/")
 		homes := map[string]string{r.issue("team/db/creds/app", guest, ""): "root", r.issue("team/db/creds/app", local, ""): "team/"}
 
@@ -91,18 +91,20 @@ func TestALeaseTellsPeopleOfOneNameApartAlsoOnceTheirTokensAreGone(t *testing.T)
 	})
 }
 
-// An older member stores no namespace of a login, so no member may. The token's other leases get it once the level has risen.
-func TestTheNamespaceOfALoginIsKeptOnlyFromItsFeatureLevel(t *testing.T) {
+// The history of a release before 0.9.0 has no namespace of a login. The token's other leases get it if they end after the upgrade.
+func TestTheHistoryOfAnEarlierReleaseHasNoNamespaceOfALogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRigForAlex(t, feature.LoginNamespaces-1)
-		alex := r.logInAlex("")
-		early, late := r.issue("team/db/creds/app", alex, ""), r.issue("team/db/creds/app", alex, "")
+		r := newRigWith(t, lessortest.Options{FeatureLevel: feature.LoginNamespaces - 1})
+		m := r.EnableIn("team/", "db", "fake")
+		early, late := r.Issue(m, "creds/app", r.Root(), nil).Lease.ID, r.Issue(m, "creds/app", r.Root(), nil).Lease.ID
 		revoke := func(id string) {
-			r.root("PUT", "team/sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q,"sync":false}`, id))
+			if _, err := r.RevokeLease(t.Context(), m.Namespace, id, false); err != nil {
+				t.Fatal(err)
+			}
 		}
 
 		revoke(early)
-		if _, err := r.Proposer.Propose(t.Context(), &command.SetFeatureLevel{Level: feature.LoginNamespaces}); err != nil {
+		if _, err := r.Proposer.Propose(t.Context(), &command.SetFeatureLevel{Level: feature.Current}); err != nil {
 			t.Fatal(err)
 		}
 		revoke(late)
@@ -120,7 +122,7 @@ func TestTheNamespaceOfALoginIsKeptOnlyFromItsFeatureLevel(t *testing.T) {
 // Counts by login put both people into one row, so whoever follows it to a search must learn that a part of the row is left out.
 func TestASearchByLoginTellsOfANamesakeAboveAlsoIfItFindsSomething(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRigForAlex(t, feature.Current)
+		r := newRigForAlex(t)
 		guest, local := r.logInAlex(""), r.logInAlex("team/")
 		r.issue("team/db/creds/app", local, "")
 		note := func() string {
@@ -144,7 +146,7 @@ const searchAcrossByLogin = "sys/leases/search?include_child_namespaces=true&for
 
 func TestASearchByLoginAcrossNamespacesFindsWhatItHoldsBelow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRigForAlex(t, feature.Current)
+		r := newRigForAlex(t)
 		want(t, "the namespace", r.root("POST", "team/sys/namespaces/eu", ""), 200)
 		want(t, "the engine", r.root("POST", "team/eu/sys/mounts/db", `{"type":"fake"}`), 204)
 		guest, local := r.logInAlex(""), r.logInAlex("team/")
@@ -175,7 +177,7 @@ func TestASearchByLoginAcrossNamespacesFindsWhatItHoldsBelow(t *testing.T) {
 
 func TestAMethodWithAShorterPathHidesNoLoginAbove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRigForAlex(t, feature.Current)
+		r := newRigForAlex(t)
 		r.logInAlex("")
 		want(t, "the team's method", r.root("POST", "team/sys/auth/corp", `{"type":"userpass"}`), 204)
 		want(t, "the method above", r.root("POST", "sys/auth/corp/prod", `{"type":"userpass"}`), 204)
@@ -194,7 +196,7 @@ func TestAMethodWithAShorterPathHidesNoLoginAbove(t *testing.T) {
 
 func TestAPolicyDeniesEverySpellingOfALoginAbove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRigForAlex(t, feature.Current)
+		r := newRigForAlex(t)
 		id := r.issue("team/db/creds/app", r.logInAlex(""), "")
 		token := r.policyToken("auditor", `
 			path "sys/leases/search" { capabilities = ["read", "sudo"] }
@@ -215,7 +217,7 @@ func TestAPolicyDeniesEverySpellingOfALoginAbove(t *testing.T) {
 
 func TestT29_IrrevocableLeasesAreListedAndCountedOnlyWhereTheTokenMayAsk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRigForAlex(t, feature.Current)
+		r := newRigForAlex(t)
 		want(t, "one attempt", r.root("POST", "team/sys/mounts/db/tune", `{"revoke_attempts":1}`), 204)
 		id := r.issue("team/db/creds/app", r.logInAlex("team/"), "")
 		r.Fake.Inject(fake.Fault{Action: fake.Destroy, Times: 1})
@@ -257,7 +259,7 @@ func TestT29_IrrevocableLeasesAreListedAndCountedOnlyWhereTheTokenMayAsk(t *test
 
 func TestTheFieldRequesterHasTheNamespaceOfTheLoginExceptInATable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRigForAlex(t, feature.Current)
+		r := newRigForAlex(t)
 		r.issue("team/db/creds/app", r.logInAlex(""), "")
 
 		for format, wanted := range map[string]bool{"json": true, "ndjson": true, "csv": false} {

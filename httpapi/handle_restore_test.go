@@ -10,12 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/snapshot"
-	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
 // configured returns the handler of another server of the rig's node, with the settings that edit makes.
@@ -57,20 +54,6 @@ func TestARestoreThatWasNotDoneDisplacesNoSavedState(t *testing.T) {
 		restore()
 		if saved() == before {
 			t.Error("a restore that may have happened has not kept the state from before")
-		}
-	})
-}
-
-func TestARestoreSaysWhenNothingGuardsTheOtherCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for level, warns := range map[uint32]bool{feature.Drills - 1: true, feature.Drills: false} {
-			r := newRigWith(t, lessortest.Options{FeatureLevel: level})
-			got := r.root("POST", forcePath, r.foreign())
-			if text := strings.Join(got.header.Values(client.WarningHeader), "; "); got.status != 204 {
-				t.Errorf("level %d: got %d %s, want 204", level, got.status, got.text)
-			} else if strings.Contains(text, "nothing checks") != warns {
-				t.Errorf("level %d: got the warning %q, want one that nothing checks: %v", level, text, warns)
-			}
 		}
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
@@ -314,21 +313,6 @@ func TestOnlyTheRootNamespaceSetsStorageQuotas(t *testing.T) {
 		want(t, "one in a tenant", r.root("POST", "bank/sys/policies/acl/new", `{"policy":"# Empty."}`), 204)
 		r.must("DELETE", "sys/quotas/storage/root", "")
 		r.must("POST", "sys/policies/acl/new", `{"policy":"# Empty."}`)
-	})
-}
-
-func TestT30_StorageIsShownButNotLimitedBelowItsLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newTeamsRig(t, lessortest.Options{FeatureLevel: feature.StorageQuotas - 1})
-		says(t, "a limit", r.root("POST", "sys/quotas/storage/shop", `{"max_bytes":1}`), 503, "feature level 15")
-		r.must("DELETE", "sys/quotas/storage/shop", "")
-
-		if r.storage()["shop"].Bytes == 0 {
-			t.Errorf("got %+v, want the bytes of shop shown", r.storage())
-		}
-		if r.Proposer.HighestLevel() >= feature.StorageQuotas {
-			t.Errorf("got commands of level %d, want them below %d", r.Proposer.HighestLevel(), feature.StorageQuotas)
-		}
 	})
 }
 

@@ -12,10 +12,8 @@ import (
 	"github.com/leasehold/leasehold/backend/auth/userpass"
 	"github.com/leasehold/leasehold/backend/engine/kv"
 	"github.com/leasehold/leasehold/backend/engine/lock"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
@@ -152,20 +150,5 @@ func TestALeaseQuotaCountsOnlyWrappedDataOfTheCaller(t *testing.T) {
 		want(t, "unwrap", r.asAdmin("shop", "POST", "sys/wrapping/unwrap", bodyOf(rewrapped)), 200)
 		want(t, "one more after the unwrap", wrap("shop"), 200)
 		r.wrapped("POST", "shop/sys/wrapping/wrap", lessortest.RootToken, `{"k":"v"}`)
-	})
-}
-
-func TestT30_WrappingIsOutsideQuotasBelowItsLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newTeamsRig(t, lessortest.Options{FeatureLevel: feature.WrapsInQuotas - 1})
-		r.must("POST", "sys/quotas/lease-count/shop", `{"path":"shop/","max_leases":1}`)
-
-		r.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome {
-			if fsm.LevelOf(cmd) >= feature.WrapsInQuotas {
-				t.Errorf("an older member would not understand %v", cmd)
-			}
-			return lessortest.Commit
-		})
-		r.wrapped("POST", "shop/sys/wrapping/wrap", r.admin["shop"], `{"k":"v"}`)
 	})
 }

@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"sync"
@@ -35,10 +36,20 @@ type site struct {
 func (r *rig) serve(h http.Handler) site {
 	r.t.Helper()
 	l, server := r.listen(), &http.Server{Handler: h}
+
+	// Close leaves the connections open that forwarded requests share, because their handler has taken them over.
+	ended, end := context.WithCancel(context.Background())
+	server.ConnState = func(conn net.Conn, state http.ConnState) {
+		if state == http.StateHijacked {
+			context.AfterFunc(ended, func() { conn.Close() })
+		}
+	}
+
 	var wg sync.WaitGroup
 	wg.Go(func() { server.Serve(l) })
 	r.t.Cleanup(func() {
 		server.Close()
+		end()
 		wg.Wait()
 	})
 	return site{addr: l.Addr().String(), client: &http.Client{Transport: r.transport()}}

@@ -11,7 +11,7 @@ import (
 // leader which items were refused.
 
 // headerLimitedItems tells the leader which items were refused. Its value is limitedPrefix, so that it is never empty, and an itemSet in
-// base64. Older nodes count no items and do not send it. Then the leader counts them.
+// base64.
 const (
 	headerLimitedItems = "X-Leasehold-Limited-Items"
 	limitedPrefix      = "items="

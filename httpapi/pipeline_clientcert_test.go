@@ -44,7 +44,7 @@ func inPEM(der []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
-// TestACertificateThatWasNotPassedOn checks the error if an older node did not pass on the certificate: it must name the cause.
+// TestACertificateThatWasNotPassedOn checks the error if a node has passed on no certificate: it must name the cause.
 func TestACertificateThatWasNotPassedOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, der := certRig(t)
@@ -57,9 +57,7 @@ func TestACertificateThatWasNotPassedOn(t *testing.T) {
 				})
 		}
 		want(t, "a certificate", by(base64.StdEncoding.EncodeToString(der)), 200)
-		want(t, "an older node", by(""), 400, "no client certificate found",
-			"the node n3, which the client reached, runs an older version that does not forward certificates: "+
-				"log in through another node until it is upgraded")
+		want(t, "no header", by(""), 400, "no client certificate found")
 		want(t, "no certificate", by("none: because"), 400, "no client certificate found", "because")
 		want(t, "nonsense", by("nonsense"), 400, "no client certificate found", "what the node n3 has forwarded is not a certificate")
 	})

@@ -13,8 +13,6 @@ import (
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
@@ -26,9 +24,6 @@ type people struct {
 
 func newPeople(t *testing.T) *people {
 	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{userpass.New()}})
-	if _, err := r.Proposer.Propose(t.Context(), &command.PutNode{Id: "n1", FeatureLevel: feature.Current}); err != nil {
-		t.Fatal(err)
-	}
 	want(t, "shop", r.root("POST", "sys/namespaces/shop", ""), 200)
 	for _, path := range []string{"sys/mounts/db", "shop/sys/mounts/db"} {
 		want(t, path, r.root("POST", path, `{"type":"fake"}`), 204)

@@ -100,11 +100,7 @@ func (q *request) identify() {
 	if q.fromPeer {
 		q.id = h.Get(headerRequestID)
 		q.addr = h.Get(headerClientAddr)
-
-		// An older node does not send its own ID.
-		if node := h.Get(headerEntry); node != "" {
-			q.entryNode = node
-		}
+		q.entryNode = h.Get(headerEntry)
 	} else {
 		// Later steps trust these headers, so a client must not be able to set them. headerGuessedToken stays for the sake of its hint,
 		// which may come from the leader.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
-	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -82,30 +81,5 @@ func TestL7_AHangingTargetHoldsUpNobodyElse(t *testing.T) {
 
 		release()
 		want(t, "an issue at another target", <-other, 200)
-	})
-}
-
-// TestOlderNodesKeepConnectionsFree checks the limits with older nodes. A node of the first release forwards everything
-// over 512 connections, and as a leader accepts 1,024 in total. A newer node must leave some of them free for calls that do
-// not wait for targets.
-func TestOlderNodesKeepConnectionsFree(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for older, ask := range map[string]func(p *pair) reply{
-			"n1": func(p *pair) reply { return p.via("GET", "db/creds/r", "root", "") },
-			"n2": func(p *pair) reply {
-				return ask(p.t, p.server.PeerHandler(), "GET", "db/creds/r", "root", "", header("X-Leasehold-Entry-Node", "n2"))
-			},
-		} {
-			p := newPair(t)
-			if _, err := p.Proposer.Propose(t.Context(), &command.PutNode{Id: older, FeatureLevel: 2}); err != nil {
-				t.Fatal(err)
-			}
-			p.sync()
-			hanging, release := p.rush(func() reply { return ask(p) })
-			if hanging > 256 {
-				t.Errorf("%s is older: %d calls wait for one target, want half of its connections at most", older, hanging)
-			}
-			release()
-		}
 	})
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/kv"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
@@ -215,18 +214,4 @@ func TestAGenericMountIsReadBackAsItWasEnabled(t *testing.T) {
 	want(t, "a version", r.root("PUT", "two/data/app", `{"data":{"a":"b"}}`), 200)
 	says(t, "other options", r.root("POST", "sys/mounts/plain/tune", `{"options":{"version":"1"}}`), 204)
 	says(t, "afterwards", r.root("GET", "sys/mounts/plain", ""), 200, `"type":"generic"`)
-}
-
-func TestT30_BelowTheirLevelAliasesAndPathsAreReadAsBefore(t *testing.T) {
-	r := newRigWith(t, lessortest.Options{FeatureLevel: feature.ShownAliases - 1, Backends: []backend.Backend{kv.New()}})
-	enabled := r.root("POST", "sys/mounts/old", `{"type":"generic"}`)
-	if warning := enabled.header.Get("X-Leasehold-Warning"); enabled.status != 204 {
-		t.Errorf("got %d %s, want 204", enabled.status, enabled.text)
-	} else if !strings.Contains(warning, "reads back as kv") {
-		t.Errorf("got the warning %q, want that it reads back as kv", warning)
-	}
-	says(t, "the mount", r.root("GET", "sys/mounts/old", ""), 200, `"type":"kv"`, `"version":"1"`)
-
-	want(t, "a quota", r.root("POST", "sys/quotas/rate-limit/sys", `{"path":"sys/","rate":1000}`), 204)
-	says(t, "the quota", r.root("GET", "sys/quotas/rate-limit/sys", ""), 200, `"path":"sys"`)
 }

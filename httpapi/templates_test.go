@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/approle"
 	"github.com/leasehold/leasehold/backend/engine/kv"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
@@ -22,8 +23,8 @@ const (
 )
 
 // newTeamRig returns a rig with kv, and with an AppRole whose tokens have the policy "team".
-func newTeamRig(t *testing.T, level uint32) *rig {
-	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{approle.New(), kv.New()}, FeatureLevel: level})
+func newTeamRig(t *testing.T) *rig {
+	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{approle.New(), kv.New()}})
 	want(t, "kv", r.root("POST", "sys/mounts/kv", `{"type":"kv"}`), 204)
 	r.enableTeams()
 	return r
@@ -74,7 +75,7 @@ func (r *rig) wantWrites(what, token, path string, allowed bool, in ...func(*htt
 
 func TestValuesAreFixedAtLoginAndPassedToChildren(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newTeamRig(t, 0)
+		r := newTeamRig(t)
 		want(t, "policy", r.writeTeamPolicy(teamText, ""), 204)
 		want(t, "token role", r.root("POST", "auth/token/roles/child", `{}`), 204)
 		want(t, "token role for orphans", r.root("POST", "auth/token/roles/orphan", `{"orphan":true}`), 204)
@@ -107,7 +108,7 @@ func TestValuesAreFixedAtLoginAndPassedToChildren(t *testing.T) {
 
 func TestAPolicyMustAllowSlashesAndWildcards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newTeamRig(t, 0)
+		r := newTeamRig(t)
 		slash, plus := r.loginOfTeam("a/b"), r.loginOfTeam("+")
 
 		for _, allow := range []string{"", "slashes", "wildcards", ""} {
@@ -140,7 +141,7 @@ func TestAPolicyMustAllowSlashesAndWildcards(t *testing.T) {
 // TestValuesBelongToTheirMount uses a child whose parent was revoked alone, since all other tokens end when their mount moves or goes.
 func TestValuesBelongToTheirMount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newTeamRig(t, 0)
+		r := newTeamRig(t)
 		accessor := r.root("GET", "sys/"+teamAuth, "").data()["accessor"].(string)
 		text := teamText + `path "kv/id/{{identity.entity.aliases.` + accessor + `.name}}" { policy = "write" }`
 		want(t, "policy", r.writeTeamPolicy(text, ""), 204)
@@ -169,7 +170,7 @@ func TestValuesBelongToTheirMount(t *testing.T) {
 
 func TestAPathNamesTheMountInThePolicysNamespace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, in := newTeamRig(t, 0), inNamespace("sub")
+		r, in := newTeamRig(t), inNamespace("sub")
 		want(t, "namespace", r.root("POST", "sys/namespaces/sub", "{}"), 200)
 		want(t, "kv", r.root("POST", "sys/mounts/kv", `{"type":"kv"}`, in), 204)
 		want(t, "policy above", r.writeTeamPolicy(`path "sub/auth/token/create" { policy = "sudo" }`, ""), 204)
@@ -183,34 +184,30 @@ func TestAPathNamesTheMountInThePolicysNamespace(t *testing.T) {
 	})
 }
 
-func TestTemplatesWaitForTheFeatureLevel(t *testing.T) {
+// A login at a feature level below 9 has stored no values for templates.
+func TestATokenWithoutAnIdentityMatchesNoTemplate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newTeamRig(t, 8)
-		want(t, "braces in a comment", r.writeTeamPolicy("# "+team+"\npath \"a\" {}", ""), 204)
-
-		for _, got := range []reply{
-			r.writeTeamPolicy(teamText, ""), r.writeTeamPolicy(`path "a" {}`, `,"allow_slashes_in_identity_templates":true`),
-		} {
-			if got.status != 503 {
-				t.Errorf("got %d %s, want 503", got.status, got.text)
-			} else if !strings.Contains(got.text, "feature level 9") {
-				t.Errorf("got %s, want it refused for feature level 9", got.text)
+		r := newTeamRig(t)
+		r.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome {
+			if create, ok := cmd.(*command.CreateToken); ok {
+				create.Token.Identity = nil
 			}
-		}
-
+			return lessortest.Commit
+		})
 		old := r.loginOfTeam("red")
-		if _, err := r.Proposer.Propose(t.Context(), &command.SetFeatureLevel{Level: 9}); err != nil {
-			t.Fatal(err)
-		}
+		r.Proposer.Fault(nil)
+
 		want(t, "policy", r.writeTeamPolicy(teamText, ""), 204)
-		r.wantWrites("a login before the upgrade", old, "kv/red/x", false)
-		r.wantWrites("a login after it", r.loginOfTeam("red"), "kv/red/x", true)
+
+		want(t, "a renewal", ask(t, r.server.Handler(), "POST", "auth/token/renew-self", old, ""), 200)
+		r.wantWrites("without an identity", old, "kv/red/x", false)
+		r.wantWrites("with one", r.loginOfTeam("red"), "kv/red/x", true)
 	})
 }
 
 func TestTemplatesInRulesForLeasesAndWrapping(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newTeamRig(t, 0)
+		r := newTeamRig(t)
 		want(t, "mount", r.root("POST", "sys/mounts/jobs", `{"type":"lease"}`), 204)
 		want(t, "policy", r.writeTeamPolicy(`path "jobs/`+team+`/*" { policy = "write" }
 		path "sys/leases/revoke/jobs/`+team+`/*" { capabilities = ["update"] lease_scope = "own" }

@@ -5,45 +5,37 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
 // TestS20_ALateAttemptTakesNothingAway covers a node that hung and later continues a call that its client has already
-// repeated elsewhere. The password returned by the repeat must keep working. On a cluster whose members do not all support
-// attempt numbers, the late call replaces it, as in earlier versions.
+// repeated elsewhere. The password returned by the repeat must keep working.
 func TestS20_ALateAttemptTakesNothingAway(t *testing.T) {
-	for level, refused := range map[uint32]bool{3: false, feature.Current: true} {
-		w := lessortest.NewWith(t, lessortest.Options{FeatureLevel: level})
-		m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Hour})
-		attempt := func(n uint32) (*lessor.Issued, error) {
-			r := keyed(w, m, "creds/ci", nil)
-			r.KeyTTL, r.KeyAttempt = 10*time.Minute, n
-			return w.Lessor.Issue(t.Context(), r)
-		}
+	w := lessortest.New(t)
+	m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Hour})
+	attempt := func(n uint32) (*lessor.Issued, error) {
+		r := keyed(w, m, "creds/ci", nil)
+		r.KeyTTL, r.KeyAttempt = 10*time.Minute, n
+		return w.Lessor.Issue(t.Context(), r)
+	}
 
-		if _, err := attempt(2); err != nil {
-			t.Fatal(err)
-		}
+	if _, err := attempt(2); err != nil {
+		t.Fatal(err)
+	}
 
-		_, err := attempt(1)
-		if refused {
-			lessortest.WantError(t, err, lease.Unavailable, "a later call")
-		} else if err != nil {
-			t.Errorf("level %d: %v", level, err)
-		}
-		if made := len(w.Fake.Calls(fake.Create)); made != map[bool]int{true: 1, false: 2}[refused] {
-			t.Errorf("level %d: got %d calls to create", level, made)
-		}
+	_, err := attempt(1)
+	lessortest.WantError(t, err, lease.Unavailable, "a later call")
+	if made := len(w.Fake.Calls(fake.Create)); made != 1 {
+		t.Errorf("got %d calls to create, want 1", made)
+	}
 
-		if _, err := attempt(3); err != nil {
-			t.Errorf("level %d: the client's next attempt: %v", level, err)
-		}
-		if living := w.Fake.Living(); len(living) != 1 {
-			t.Errorf("level %d: living: %v, want one", level, living)
-		}
+	if _, err := attempt(3); err != nil {
+		t.Errorf("the client's next attempt: %v", err)
+	}
+	if living := w.Fake.Living(); len(living) != 1 {
+		t.Errorf("living: %v, want one", living)
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -43,7 +42,6 @@ func restored(o *scenario)     { o.restored = true }
 func creating(o *scenario)     { o.creating = true }
 func targetFenced(o *scenario) { o.targetFenced = true }
 func noItem(o *scenario)       { o.hasItem = false }
-func olderLevel(o *scenario)   { o.level = feature.FinishedCalls - 1 }
 
 func timeLeft(d time.Duration) fact {
 	return func(o *scenario) { o.lease.ExpireTime = o.now.Add(d) }
@@ -76,7 +74,6 @@ func TestDecide(t *testing.T) {
 		{"so does an open intent", []fact{intent}, resumeRenamed, nil},
 		{"not at a target that checks indexes", []fact{intent, targetFenced}, resumeFenced, nil},
 		{"nor without an item", []fact{intent, noItem}, resumeFenced, nil},
-		{"nor beside older members", []fact{intent, olderLevel}, resume, nil},
 
 		{"a higher attempt number wins before all else", []fact{superseded, noLease}, refuse, lease.ErrSuperseded},
 		{"a repeat has taken the call's lease", []fact{gotEarlier, leaseFence(20)}, refuse, lease.ErrSuperseded},
@@ -103,8 +100,8 @@ func TestDecide(t *testing.T) {
 		now := lease.Time(1)
 		le := &lease.Lease{ID: "db/1", Source: &lease.Source{Kind: lease.Target}, Seq: 10, Fence: 10, ExpireTime: now.Add(time.Hour)}
 		o := scenario{locked: true, lockedObservation: lockedObservation{
-			observation: observation{lease: le, status: lease.Active, now: now},
-			level:       feature.Current, createTimeout: 30 * time.Second, keyed: true, hasItem: true, whyEnded: whyEnded,
+			observation:   observation{lease: le, status: lease.Active, now: now},
+			createTimeout: 30 * time.Second, keyed: true, hasItem: true, whyEnded: whyEnded,
 		}}
 		for _, set := range c.facts {
 			set(&o)

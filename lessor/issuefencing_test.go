@@ -9,7 +9,6 @@ import (
 
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/core"
@@ -142,42 +141,40 @@ func hanging(t *testing.T, w *lessortest.World, m *lease.Mount, at *node) (finis
 // TestS1_ALateFirstCallDoesNotEndWhatItsRepeatWasGiven covers a first request that waits for the target while another
 // leader serves the repeated one. Then the first node becomes leader again and completes its request.
 func TestS1_ALateFirstCallDoesNotEndWhatItsRepeatWasGiven(t *testing.T) {
-	for _, level := range []uint32{2, feature.Current} {
-		for _, leave := range []bool{true, false} {
-			for _, fences := range []bool{true, false} {
-				t.Run(fmt.Sprintf("level %d/leaves %v/fences %v", level, leave, fences), func(t *testing.T) {
-					w := lessortest.NewWith(t, lessortest.Options{FeatureLevel: level})
-					m := w.Enable("db", "fake", lease.MountConfig{})
-					if !fences {
-						w.Fake.IgnoreFences()
-					}
+	for _, leave := range []bool{true, false} {
+		for _, fences := range []bool{true, false} {
+			t.Run(fmt.Sprintf("leaves %v/fences %v", leave, fences), func(t *testing.T) {
+				w := lessortest.New(t)
+				m := w.Enable("db", "fake", lease.MountConfig{})
+				if !fences {
+					w.Fake.IgnoreFences()
+				}
 
-					a, b := newNode(w), newNode(w)
-					finish := hanging(t, w, m, a)
+				a, b := newNode(w), newNode(w)
+				finish := hanging(t, w, m, a)
 
-					w.Proposer.Elect()
-					got, err := b.Issue(t.Context(), keyed(w, m, "creds/ci", nil))
-					if err != nil {
-						t.Fatalf("the repeat: %v", err)
-					}
+				w.Proposer.Elect()
+				got, err := b.Issue(t.Context(), keyed(w, m, "creds/ci", nil))
+				if err != nil {
+					t.Fatalf("the repeat: %v", err)
+				}
 
-					w.Proposer.Elect()
-					if err := finish(leave); err == nil {
-						t.Error("both calls were given a secret of one credential")
-					} else if level == feature.Current {
-						lessortest.WantError(t, err, lease.Unavailable, "has taken over")
-					}
+				w.Proposer.Elect()
+				if err := finish(leave); err == nil {
+					t.Error("both calls were given a secret of one credential")
+				} else {
+					lessortest.WantError(t, err, lease.Unavailable, "has taken over")
+				}
 
-					w.Clock.Advance(lessor.DefaultIntentDeadline)
-					w.Settle()
-					if le := w.Lease(got.Lease.ID); le == nil || le.Status != lease.Active {
-						t.Errorf("the acknowledged lease is %+v, want it active", le)
-					}
-					if len(w.Fake.Living()) != 1 {
-						t.Errorf("living at the target: %v, want one", w.Fake.Living())
-					}
-				})
-			}
+				w.Clock.Advance(lessor.DefaultIntentDeadline)
+				w.Settle()
+				if le := w.Lease(got.Lease.ID); le == nil || le.Status != lease.Active {
+					t.Errorf("the acknowledged lease is %+v, want it active", le)
+				}
+				if len(w.Fake.Living()) != 1 {
+					t.Errorf("living at the target: %v, want one", w.Fake.Living())
+				}
+			})
 		}
 	}
 }

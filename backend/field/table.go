@@ -72,8 +72,7 @@ type Field struct {
 	WriteOnly bool
 	// Optional means that responses contain the field only if it is set.
 	Optional bool
-	// ShownEmpty marks a field of Leasehold's own that responses contain even if it is empty. Vault and releases before 0.8.0 do not send
-	// it then.
+	// ShownEmpty marks a field of Leasehold's own that responses contain even if it is empty. Vault does not send it.
 	ShownEmpty bool
 	// Nullable means that the field may be null in responses.
 	Nullable bool

@@ -1,8 +1,6 @@
 package rotation_test
 
 import (
-	"context"
-	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -184,24 +182,22 @@ func TestAnAcceptedScheduleKeepsFiring(t *testing.T) {
 	}
 }
 
-func TestARootScheduleNeedsItsLevelAndWarnsWithoutSnapshots(t *testing.T) {
+func TestARootScheduleWarnsWithoutSnapshots(t *testing.T) {
 	for _, c := range []struct {
 		p           params
 		noSnapshots bool
-		want        string
+		warnings    int
 	}{
-		{params{"rotation_period": "0"}, true, "level 0, 0 warnings"},
-		{params{"rotation_period": "1h"}, true, "level 9, 1 warnings"},
-		{params{"rotation_period": "1h"}, false, "level 9, 0 warnings"},
-		{params{"rotation_period": "1h", "disable_automated_rotation": true}, true, "level 9, 0 warnings"},
+		{params{"rotation_period": "0"}, true, 0},
+		{params{"rotation_period": "1h"}, true, 1},
+		{params{"rotation_period": "1h"}, false, 0},
+		{params{"rotation_period": "1h", "disable_automated_rotation": true}, true, 0},
 	} {
-		var level uint32
-		req := &backend.Request{Now: monday, NoSnapshots: c.noSnapshots,
-			AwaitLevel: func(_ context.Context, needs uint32) error { level = needs; return nil }}
+		req := &backend.Request{Now: monday, NoSnapshots: c.noSnapshots}
 
-		advice, err := new(rotation.Schedule).ReadRoot(t.Context(), req, table.Read(c.p))
-		if got := fmt.Sprintf("level %d, %d warnings", level, len(advice)); got != c.want || err != nil {
-			t.Errorf("%v: got %s and %v, want %s", c.p, got, err, c.want)
+		advice, err := new(rotation.Schedule).ReadRoot(req, table.Read(c.p))
+		if len(advice) != c.warnings || err != nil {
+			t.Errorf("%v: got %q and %v, want %d warnings", c.p, advice, err, c.warnings)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // MaxInline is the length up to which the LongText of a Collection is a part of the value's JSON, in bytes. A longer one is stored behind
-// the JSON, since decoding it would slow down every read. Releases before 0.8.0 do not find it there, so it needs a feature level.
+// the JSON, since decoding it would slow down every read.
 const MaxInline = 64 << 10
 
 // endOfJSON separates the JSON of a value from its long text. JSON never contains this byte.

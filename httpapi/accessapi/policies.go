@@ -156,7 +156,6 @@ func (h *policyHandlers) writePolicy(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	// Older members cannot read templates or their settings, so PutTemplated first checks the cluster's feature level.
 	if review.templated || allow != (policy.Allow{}) {
 		err = h.policies.PutTemplated(c.Context(), c.Namespace().ID, c.Captured(), text, allow)
 	} else {

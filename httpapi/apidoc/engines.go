@@ -243,7 +243,7 @@ func (s *schemas) output(t *field.Table) object {
 
 		properties[f.Name] = describe(f.Help)
 
-		// A field that is shown even if it is empty is not required, because Vault and older releases leave it out then.
+		// A field that is shown even if it is empty is not required, because Vault does not send it.
 		if !f.Optional && !f.ShownEmpty {
 			required = append(required, f.Name)
 		}

@@ -6,8 +6,7 @@ import (
 	"github.com/leasehold/leasehold/lessor"
 )
 
-// previewRevocation serves sys/leases/preview. It is a path of its own, so that an older node refuses it: such a node would ignore a
-// parameter preview, and revoke.
+// previewRevocation serves sys/leases/preview, which shows what a revocation by search would end.
 func (h *leaseHandlers) previewRevocation(c route.Call) (route.Response, error) {
 	in := c.Reader()
 	of := criteriaToRevoke(in)

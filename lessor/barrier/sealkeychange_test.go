@@ -289,11 +289,6 @@ func TestTheSealKeyChangeWaitsForAll(t *testing.T) {
 	}
 }
 
-func TestOlderMembersKeepTheSealKey(t *testing.T) {
-	w := lessortest.NewWith(t, lessortest.Options{FeatureLevel: 3})
-	lessortest.WantError(t, w.SealKeyChange.Use(t.Context(), "01234567", having()), lease.Unavailable, "upgrade them all")
-}
-
 // TestAReplacedSealKeyMakesNoRootToken checks that a replaced seal key no longer gives any access.
 func TestAReplacedSealKeyMakesNoRootToken(t *testing.T) {
 	w := lessortest.New(t)

@@ -12,9 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/approle"
 	"github.com/leasehold/leasehold/backend/engine/webhook"
-	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -32,9 +30,9 @@ type roleWorld struct {
 	hooks, login *lease.Mount
 }
 
-func newRoleWorld(t *testing.T, level uint32) *roleWorld {
+func newRoleWorld(t *testing.T) *roleWorld {
 	w := &roleWorld{t: t, World: lessortest.NewWith(t, lessortest.Options{
-		FeatureLevel: level, Backends: []backend.Backend{webhook.New(webhook.Options{Dialer: dialtest.New(t)}), approle.New()}})}
+		Backends: []backend.Backend{webhook.New(webhook.Options{Dialer: dialtest.New(t)}), approle.New()}})}
 	w.hooks = w.Enable("hooks/", "webhook", lease.MountConfig{DefaultTTL: 7 * time.Hour, MaxTTL: 48 * time.Hour})
 	var err error
 	w.login, err = w.Mounts.Enable(t.Context(), mounts.Request{Path: "approle", Auth: true, Type: "approle", Config: w.hooks.Config})
@@ -64,43 +62,22 @@ func (w *roleWorld) logIn() *lease.Token {
 	return made.Token
 }
 
-// eachLevel runs a test in which something is issued and renewed at the level before that of changed roles, at that level, and
-// across the upgrade. upgrade is called between the two.
-func eachLevel(t *testing.T, name string, test func(w *roleWorld, upgrade func(), upgraded bool)) {
-	const old, now = feature.RoleLimits - 1, feature.RoleLimits
-	for when, levels := range map[string][2]uint32{"before the upgrade": {old, old}, "across it": {old, now}, "after it": {now, now}} {
-		t.Run(name+"/"+when, func(t *testing.T) {
-			w := newRoleWorld(t, levels[0])
-			test(w, func() {
-				if _, err := w.Proposer.Propose(t.Context(), &command.SetFeatureLevel{Level: levels[1]}); err != nil {
-					t.Fatal(err)
-				}
-				w.Clock.Advance(time.Minute)
-			}, levels[1] == now)
-		})
-	}
-}
-
 // change is a role that is changed a minute after an issue, and the TTL that a renewal then grants; 0: it is past the limit.
 type change struct {
 	name          string
 	before, after params
 	increment     time.Duration
-	want, wantOld time.Duration // at the level of changed roles, and before it
+	want          time.Duration
 }
 
-func (c *change) check(w *roleWorld, upgraded bool, le *lease.Lease, err error) {
+func (c *change) check(w *roleWorld, le *lease.Lease, err error) {
 	w.t.Helper()
-	want := c.wantOld
-	if upgraded {
-		want = c.want
-	}
 	switch {
-	case want == 0 && errors.Is(err, lease.ErrPastMaxTTL):
+	case c.want == 0 && errors.Is(err, lease.ErrPastMaxTTL):
 	case err != nil:
-		w.t.Errorf("got %v, want %v", err, want)
-	case le.Remaining(w.Clock.Now()) != want:
-		w.t.Errorf("got %v, want %v", le.Remaining(w.Clock.Now()), want)
+		w.t.Errorf("got %v, want %v", err, c.want)
+	case le.Remaining(w.Clock.Now()) != c.want:
+		w.t.Errorf("got %v, want %v", le.Remaining(w.Clock.Now()), c.want)
 	}
 }
 
@@ -108,63 +85,65 @@ const h, m = time.Hour, time.Minute
 
 func TestALeaseFollowsItsChangedRole(t *testing.T) {
 	for _, c := range []change{
-		{"a lowered limit", params{"default_ttl": "2m", "max_ttl": "24h"}, params{"max_ttl": "5m"}, 10 * h, 4 * m, 4 * m},
-		{"a limit that shortens it", params{"default_ttl": "1h"}, params{"default_ttl": "5m", "max_ttl": "5m"}, 10 * h, 4 * m, 4 * m},
-		{"a limit that has passed", params{"default_ttl": "1h"}, params{"default_ttl": "1s", "max_ttl": "30s"}, h, 0, 0},
-		{"a raised limit", params{"default_ttl": "2m", "max_ttl": "5m"}, params{"max_ttl": "24h"}, 10 * h, 10 * h, 4 * m},
-		{"no limit but the mount's", params{"default_ttl": "2m", "max_ttl": "5m"}, params{"max_ttl": "0"}, 99 * h, 48*h - m, 4 * m},
-		{"a lowered default", params{"default_ttl": "1h"}, params{"default_ttl": "10m"}, 0, 10 * m, 10 * m},
-		{"a raised default", params{"default_ttl": "1h"}, params{"default_ttl": "2h"}, 0, 2 * h, 2 * h},
-		{"the mount's default", params{"default_ttl": "1h"}, params{"default_ttl": "0"}, 0, 7 * h, 7 * h},
+		{"a lowered limit", params{"default_ttl": "2m", "max_ttl": "24h"}, params{"max_ttl": "5m"}, 10 * h, 4 * m},
+		{"a limit that shortens it", params{"default_ttl": "1h"}, params{"default_ttl": "5m", "max_ttl": "5m"}, 10 * h, 4 * m},
+		{"a limit that has passed", params{"default_ttl": "1h"}, params{"default_ttl": "1s", "max_ttl": "30s"}, h, 0},
+		{"a raised limit", params{"default_ttl": "2m", "max_ttl": "5m"}, params{"max_ttl": "24h"}, 10 * h, 10 * h},
+		{"no limit but the mount's", params{"default_ttl": "2m", "max_ttl": "5m"}, params{"max_ttl": "0"}, 99 * h, 48*h - m},
+		{"a lowered default", params{"default_ttl": "1h"}, params{"default_ttl": "10m"}, 0, 10 * m},
+		{"a raised default", params{"default_ttl": "1h"}, params{"default_ttl": "2h"}, 0, 2 * h},
+		{"the mount's default", params{"default_ttl": "1h"}, params{"default_ttl": "0"}, 0, 7 * h},
 	} {
-		eachLevel(t, c.name, func(w *roleWorld, upgrade func(), upgraded bool) {
+		t.Run(c.name, func(t *testing.T) {
+			w := newRoleWorld(t)
 			w.write(w.hooks, "roles/r", c.before)
 			id := w.Issue(w.hooks, "creds/r", w.Root(), nil).Lease.ID
 
-			upgrade()
+			w.Clock.Advance(m)
 			w.write(w.hooks, "roles/r", c.after)
 
 			le, _, err := w.Lessor.Renew(w.t.Context(), replica.Progress{}, "", id, c.increment)
-			c.check(w, upgraded, le, err)
+			c.check(w, le, err)
 		})
 	}
 }
 
 func TestAChosenTTLStaysWhileTheDefaultDoes(t *testing.T) {
-	w := newRoleWorld(t, 0)
+	w := newRoleWorld(t)
 	w.write(w.hooks, "roles/r", params{"default_ttl": "1h"})
 	id := w.Issue(w.hooks, "creds/r", w.Root(), params{"ttl": "3h"}).Lease.ID
 	w.Clock.Advance(m)
 	w.write(w.hooks, "roles/r", params{"default_ttl": "1h", "max_ttl": "24h"})
 	le, _, err := w.Lessor.Renew(t.Context(), replica.Progress{}, "", id, 0)
-	(&change{want: 3 * h}).check(w, true, le, err)
+	(&change{want: 3 * h}).check(w, le, err)
 }
 
 func TestALoginFollowsItsChangedRole(t *testing.T) {
 	for _, c := range []change{
-		{"a lowered limit", params{"token_ttl": "2m", "token_max_ttl": "24h"}, params{"token_max_ttl": "5m"}, 10 * h, 4 * m, 4 * m},
-		{"a limit that has passed", params{"token_ttl": "1h"}, params{"token_ttl": "1s", "token_max_ttl": "30s"}, h, 0, 0},
-		{"a raised limit", params{"token_ttl": "2m", "token_max_ttl": "5m"}, params{"token_max_ttl": "24h"}, 10 * h, 10 * h, 4 * m},
-		{"a raised TTL", params{"token_ttl": "1h"}, params{"token_ttl": "2h"}, 0, 2 * h, 2 * h},
-		{"the mount's TTL", params{"token_ttl": "1h"}, params{"token_ttl": "0"}, 0, 7 * h, 7 * h},
-		{"a lowered period", params{"token_period": "1h"}, params{"token_period": "5m"}, 10 * h, 5 * m, h},
-		{"a raised period", params{"token_period": "1h"}, params{"token_period": "2h"}, 0, 2 * h, h},
-		{"a new period", params{"token_ttl": "2m", "token_max_ttl": "5m"}, params{"token_period": "1h"}, 0, h, 2 * m},
-		{"no period any more", params{"token_period": "1h"}, params{"token_period": "0", "token_max_ttl": "5m"}, 10 * h, 4 * m, h},
+		{"a lowered limit", params{"token_ttl": "2m", "token_max_ttl": "24h"}, params{"token_max_ttl": "5m"}, 10 * h, 4 * m},
+		{"a limit that has passed", params{"token_ttl": "1h"}, params{"token_ttl": "1s", "token_max_ttl": "30s"}, h, 0},
+		{"a raised limit", params{"token_ttl": "2m", "token_max_ttl": "5m"}, params{"token_max_ttl": "24h"}, 10 * h, 10 * h},
+		{"a raised TTL", params{"token_ttl": "1h"}, params{"token_ttl": "2h"}, 0, 2 * h},
+		{"the mount's TTL", params{"token_ttl": "1h"}, params{"token_ttl": "0"}, 0, 7 * h},
+		{"a lowered period", params{"token_period": "1h"}, params{"token_period": "5m"}, 10 * h, 5 * m},
+		{"a raised period", params{"token_period": "1h"}, params{"token_period": "2h"}, 0, 2 * h},
+		{"a new period", params{"token_ttl": "2m", "token_max_ttl": "5m"}, params{"token_period": "1h"}, 0, h},
+		{"no period any more", params{"token_period": "1h"}, params{"token_period": "0", "token_max_ttl": "5m"}, 10 * h, 4 * m},
 		{"the explicit maximum is not raised", params{"token_explicit_max_ttl": "5m", "token_max_ttl": "3m"},
-			params{"token_explicit_max_ttl": "24h", "token_max_ttl": "24h"}, 10 * h, 4 * m, 2 * m},
-		{"nor lowered", params{"token_explicit_max_ttl": "24h"}, params{"token_explicit_max_ttl": "5m"}, 10 * h, 10 * h, 10 * h},
-		{"nor lifted by a period", params{"token_explicit_max_ttl": "5m"}, params{"token_period": "1h"}, 0, 4 * m, 4 * m},
+			params{"token_explicit_max_ttl": "24h", "token_max_ttl": "24h"}, 10 * h, 4 * m},
+		{"nor lowered", params{"token_explicit_max_ttl": "24h"}, params{"token_explicit_max_ttl": "5m"}, 10 * h, 10 * h},
+		{"nor lifted by a period", params{"token_explicit_max_ttl": "5m"}, params{"token_period": "1h"}, 0, 4 * m},
 	} {
-		eachLevel(t, c.name, func(w *roleWorld, upgrade func(), upgraded bool) {
+		t.Run(c.name, func(t *testing.T) {
+			w := newRoleWorld(t)
 			w.write(w.login, "role/r", c.before)
 			token := w.logIn()
 
-			upgrade()
+			w.Clock.Advance(m)
 			w.write(w.login, "role/r", c.after)
 
 			_, le, _, err := w.Tokens.Renew(w.t.Context(), replica.Progress{}, token, c.increment)
-			c.check(w, upgraded, le, err)
+			c.check(w, le, err)
 		})
 	}
 }
@@ -177,7 +156,8 @@ func TestATokenFollowsThePeriodOfItsRole(t *testing.T) {
 		{"lowered", 0, h, 5 * m, 5 * m}, {"raised", 0, h, 2 * h, 2 * h}, {"new", 0, 0, h, h}, {"removed", 0, h, 0, 0},
 		{"a shorter one of its own stays", 10 * m, h, h, 10 * m}, {"so does one that the role lacks", 10 * m, 0, 0, 10 * m},
 	} {
-		eachLevel(t, c.name, func(w *roleWorld, upgrade func(), upgraded bool) {
+		t.Run(c.name, func(t *testing.T) {
+			w := newRoleWorld(t)
 			put := func(period time.Duration) {
 				if err := w.Roles.Put(w.t.Context(), "", "r", func(r *tokens.Role) error { r.Period = period; return nil }); err != nil {
 					w.t.Fatal(err)
@@ -186,18 +166,13 @@ func TestATokenFollowsThePeriodOfItsRole(t *testing.T) {
 
 			put(c.before)
 			made := w.NewToken(w.Root(), tokens.Request{Path: "auth/token/create/r", Role: "r", Period: c.asked, TTL: 3 * h})
-			upgrade()
+			w.Clock.Advance(m)
 			put(c.after)
 
-			period := made.Token.Period
-			if upgraded {
-				period = c.want
-			}
-
 			token, le, _, err := w.Tokens.Renew(w.t.Context(), replica.Progress{}, made.Token, 0)
-			(&change{want: cmp.Or(period, 3*h)}).check(w, true, le, err)
-			if err == nil && (token.Period != period || w.Token(made.Bearer).Period != period) {
-				w.t.Errorf("the token shows the period %v, want %v", token.Period, period)
+			(&change{want: cmp.Or(c.want, 3*h)}).check(w, le, err)
+			if err == nil && (token.Period != c.want || w.Token(made.Bearer).Period != c.want) {
+				w.t.Errorf("the token shows the period %v, want %v", token.Period, c.want)
 			}
 		})
 	}
@@ -271,7 +246,7 @@ func TestALeaseThatOutlastsItsTokenIsWarnedOf(t *testing.T) {
 }
 
 func TestTheWarningFollowsTheRoleOfALogin(t *testing.T) {
-	w := newRoleWorld(t, 0)
+	w := newRoleWorld(t)
 	w.write(w.login, "role/r", params{"token_ttl": "2m", "token_max_ttl": "3m"})
 	token := w.logIn()
 	issued := w.Issue(w.hooks, "creds/r", token, params{"ttl": "1h"})

@@ -8,14 +8,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/leasehold/leasehold/internal/feature"
 )
 
 func TestEachAccountShowsItsOwnTrouble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var repaired atomic.Bool
-		r := newRotating(t, feature.Current, func(_ context.Context, path string) error {
+		r := newRotating(t, func(_ context.Context, path string) error {
 			if path == "main/a1" && !repaired.Load() {
 				return errors.New("refused")
 			}

@@ -9,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/awake/awaketest"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -47,7 +46,7 @@ func TestL16_ARotationThatFailsInAPauseIsRepeatedAndNoProblem(t *testing.T) {
 	for _, paused := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			run := timesOutOnce()
-			r := newRotating(t, feature.Current, func(context.Context, string) error { return run() })
+			r := newRotating(t, func(context.Context, string) error { return run() })
 			r.add("a/", 1, time.Hour)
 			r.Clock.Advance(time.Hour)
 

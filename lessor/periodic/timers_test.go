@@ -20,7 +20,6 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/internal/audit"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/periodic"
@@ -38,7 +37,7 @@ type rotating struct {
 }
 
 // newRotating returns a rig whose rotations call target.
-func newRotating(t *testing.T, level uint32, target func(ctx context.Context, path string) error) *rotating {
+func newRotating(t *testing.T, target func(ctx context.Context, path string) error) *rotating {
 	r := &rotating{rig: &rig{t: t}, schedules: make(map[string]*rotation.Schedule), begun: make(map[string][]lease.Time)}
 
 	engine := fake.New().Spec()
@@ -66,7 +65,7 @@ func newRotating(t *testing.T, level uint32, target func(ctx context.Context, pa
 			return err
 		}}}
 
-	r.World = lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{engine}, FeatureLevel: level,
+	r.World = lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{engine},
 		Audit: func(list ...audit.Event) { r.locked(func() { r.audited = append(r.audited, list...) }) }})
 	r.mount = r.Enable("db", "busy", lease.MountConfig{})
 	return r
@@ -129,7 +128,7 @@ func (r *rotating) events() (list []string) {
 
 func TestAnAccountRotatesAtItsDates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRotating(t, 0, succeeds)
+		r := newRotating(t, succeeds)
 		r.lead()
 		begin := r.Clock.Now()
 		r.add("main/a", 1, 7*time.Second)
@@ -143,7 +142,7 @@ func TestAnAccountRotatesAtItsDates(t *testing.T) {
 func TestNoRotationBeginsAgainstAnObstacle(t *testing.T) {
 	for name, begin := range obstacles {
 		synctest.Test(t, func(t *testing.T) {
-			r := newRotating(t, 0, succeeds)
+			r := newRotating(t, succeeds)
 			r.add("main/a", 1, 10*time.Second)
 			r.lead()
 
@@ -174,7 +173,7 @@ func TestNoRotationBeginsAgainstAnObstacle(t *testing.T) {
 
 func TestAMoveThatDoesNotEndLeavesRotationsOverdue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRotating(t, 0, succeeds)
+		r := newRotating(t, succeeds)
 		r.add("main/a", 1, 10*time.Second)
 		r.lead()
 		r.Issue(r.mount, "creds/a", r.Root(), nil) // holds up the move until it is destroyed
@@ -192,7 +191,7 @@ func TestAMoveThatDoesNotEndLeavesRotationsOverdue(t *testing.T) {
 
 func TestOtherWorkThatFailsDoesNotDelayADate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRotating(t, 0, func(context.Context, string) error { return errors.New("refused") })
+		r := newRotating(t, func(context.Context, string) error { return errors.New("refused") })
 		r.checkAt = r.Clock.Now()
 		date := r.checkAt.Add(40 * time.Second)
 		r.add("main/a", 1, 40*time.Second)
@@ -206,7 +205,7 @@ func TestOtherWorkThatFailsDoesNotDelayADate(t *testing.T) {
 
 func TestRotationsAreSpreadAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRotating(t, 0, succeeds)
+		r := newRotating(t, succeeds)
 		r.add("main/a", 100, time.Hour)
 		r.Clock.Advance(24 * time.Hour)
 		r.lead()
@@ -222,7 +221,7 @@ func TestRotationsAreSpreadAfterAnOutage(t *testing.T) {
 
 func TestAccountsThatHangDoNotDelayOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRotating(t, 0, func(ctx context.Context, path string) error {
+		r := newRotating(t, func(ctx context.Context, path string) error {
 			if strings.Contains(path, "hangs") {
 				<-ctx.Done()
 			}
@@ -247,7 +246,7 @@ func TestAccountsThatHangDoNotDelayOthers(t *testing.T) {
 func TestAFailingRotationIsRetriedAndReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		repaired := make(chan struct{})
-		r := newRotating(t, 0, func(context.Context, string) error {
+		r := newRotating(t, func(context.Context, string) error {
 			select {
 			case <-repaired:
 				return nil
@@ -325,7 +324,7 @@ func TestAFailingRotationIsRetriedAndReported(t *testing.T) {
 
 func TestOnlyNewSettingsEndThePauseAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRotating(t, 0, func(context.Context, string) error { return errors.New("refused") })
+		r := newRotating(t, func(context.Context, string) error { return errors.New("refused") })
 		r.add("main/a", 1, 5*time.Second)
 		r.lead()
 		const failures = 6 // the pause is then 15 s or more
@@ -345,30 +344,12 @@ func TestOnlyNewSettingsEndThePauseAfterAFailure(t *testing.T) {
 
 func TestARotationThatPanicsIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRotating(t, 0, func(context.Context, string) error { panic("boom") })
+		r := newRotating(t, func(context.Context, string) error { panic("boom") })
 		r.add("main/a", 1, 5*time.Second)
 		r.lead()
 		r.pass(10)
 		if len(r.starts("")) < 2 {
 			t.Errorf("got %d attempts", len(r.starts("")))
-		}
-	})
-}
-
-// rotate-root works at every level, and an older member would stop at the command of its event.
-func TestTheEventOfARotationWaitsForItsLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRotating(t, feature.Rotation-1, succeeds)
-		r.add("main/a", 1, 5*time.Second)
-		r.lead()
-		r.pass(6)
-
-		noted := slices.ContainsFunc(r.Proposer.Commands(), func(c fsm.Command) bool { _, is := c.(*command.NoteRotation); return is })
-		if noted {
-			t.Error("the command that notes a rotation was proposed below its level")
-		}
-		if len(r.audited) != 1 {
-			t.Errorf("got %d audit records, want 1", len(r.audited))
 		}
 	})
 }

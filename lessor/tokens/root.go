@@ -48,7 +48,7 @@ func (s *Store) GenerateRoot(ctx context.Context, r seal.RootRequest, from netip
 	}
 
 	made, err := s.propose(ctx, nil, rootToken(), bearer.Reveal(),
-		&command.CreateToken{NeverExpires: true, Address: s.replica.ClientAddress(from)})
+		&command.CreateToken{NeverExpires: true, Address: replica.ClientAddress(from)})
 	if err != nil {
 		return nil, err
 	}

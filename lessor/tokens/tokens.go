@@ -143,7 +143,7 @@ func (s *Store) Create(ctx context.Context, caller *lease.Token, req Request) (*
 		ctx = replica.ForAdministrator(ctx)
 	}
 
-	cmd := &command.CreateToken{Ttl: int64(req.TTL), NeverExpires: decided.never, Address: s.replica.ClientAddress(req.ClientAddr)}
+	cmd := &command.CreateToken{Ttl: int64(req.TTL), NeverExpires: decided.never, Address: replica.ClientAddress(req.ClientAddr)}
 	if isOrphan && s.replica.FeatureLevel() >= feature.Holders {
 		cmd.Creator = caller.Hash
 	}

@@ -1,8 +1,6 @@
 package jwt_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -12,7 +10,6 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 	"github.com/leasehold/leasehold/backend/backendtest"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -181,28 +178,5 @@ func TestInvalidGroupPolicies(t *testing.T) {
 		if _, err := r.Handle(backend.Write, "role/staff", change); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want %q", change, err, want)
 		}
-	}
-}
-
-func TestT30_GroupPoliciesWaitForTheirLevel(t *testing.T) {
-	r := newRig(t)
-	tooLow := errors.New("too low")
-	write := func(fields params) error {
-		req := r.Request(backend.Write, "role/staff", fields)
-		req.AwaitLevel = func(_ context.Context, needs uint32) error {
-			if needs >= feature.GroupPolicies {
-				return tooLow
-			}
-			return nil
-		}
-		_, err := r.Spec.Handle(t.Context(), req)
-		return err
-	}
-
-	if err := write(params{"user_claim": "sub", "bound_subject": "ann", "groups_claim": "groups"}); err != nil {
-		t.Errorf("without a map: %v", err)
-	}
-	if err := write(params{"group_policies": params{"shop": "read"}}); !errors.Is(err, tooLow) {
-		t.Errorf("with a map: got %v", err)
 	}
 }

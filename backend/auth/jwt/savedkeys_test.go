@@ -23,7 +23,6 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/barrier"
@@ -55,9 +54,9 @@ type cluster struct {
 	fetches   int
 }
 
-func inCluster(t *testing.T, level uint32, test func(*cluster)) {
+func inCluster(t *testing.T, test func(*cluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{World: lessortest.NewWith(t, lessortest.Options{FeatureLevel: level}), t: t, dialer: dialtest.InMemory(),
+		c := &cluster{World: lessortest.New(t), t: t, dialer: dialtest.InMemory(),
 			a: signingKey("a"), b: signingKey("b")}
 		server := c.dialer.NewServer(t, c)
 		server.Start()
@@ -178,7 +177,7 @@ func (c *cluster) saves() (saves []*command.SwapEntry) {
 }
 
 func TestKeysLastADayAfterTheLastFetchAcrossFailovers(t *testing.T) {
-	inCluster(t, 0, func(c *cluster) {
+	inCluster(t, func(c *cluster) {
 		c.pass(30 * time.Minute)
 		c.login(c.a, accepted) // the last successful fetch
 
@@ -208,7 +207,7 @@ func TestSavedKeysExpireByEitherClock(t *testing.T) {
 		func(c *cluster) { time.Sleep(24 * time.Hour) },
 		func(c *cluster) { c.Clock.Advance(24 * time.Hour) },
 	} {
-		inCluster(t, 0, func(c *cluster) {
+		inCluster(t, func(c *cluster) {
 			c.stopIssuer()
 			pass(c)
 			c.failOver()
@@ -218,7 +217,7 @@ func TestSavedKeysExpireByEitherClock(t *testing.T) {
 }
 
 func TestANewLeaderAsksTheIssuerBeforeItUsesSavedKeys(t *testing.T) {
-	inCluster(t, 0, func(c *cluster) {
+	inCluster(t, func(c *cluster) {
 		c.publish(c.b)
 		c.failOver()
 		c.login(c.a, refused)
@@ -279,7 +278,7 @@ func TestAWithdrawnKeyDoesNotComeBack(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inCluster(t, 0, func(c *cluster) {
+			inCluster(t, func(c *cluster) {
 				c.pass(time.Minute)
 				c.publish(c.b)
 				history(c)
@@ -317,7 +316,7 @@ func TestWhatEndsSavedKeys(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inCluster(t, 0, func(c *cluster) {
+			inCluster(t, func(c *cluster) {
 				event(c)
 
 				c.stopIssuer()
@@ -331,7 +330,7 @@ func TestWhatEndsSavedKeys(t *testing.T) {
 }
 
 func TestSavedKeysOutlastAChangeOfTheSealKey(t *testing.T) {
-	inCluster(t, 0, func(c *cluster) {
+	inCluster(t, func(c *cluster) {
 		c.stopIssuer()
 
 		next, err := seal.NewStaticKey(rand.Reader)
@@ -365,7 +364,7 @@ func TestForgedTokensDoNotFillTheLog(t *testing.T) {
 		most  int
 	}{"the issuer is up": {false, 3}, "every second fetch fails": {true, 14}} {
 		t.Run(name, func(t *testing.T) {
-			inCluster(t, 0, func(c *cluster) {
+			inCluster(t, func(c *cluster) {
 				other := signingKey("c")
 				c.publish(c.a, other)
 				c.configure(nil)
@@ -397,7 +396,7 @@ func TestForgedTokensDoNotFillTheLog(t *testing.T) {
 }
 
 func TestAFailedSaveIsLoggedOnce(t *testing.T) {
-	inCluster(t, 0, func(c *cluster) {
+	inCluster(t, func(c *cluster) {
 		rotate := func(wantWarnings int) {
 			c.t.Helper()
 			key := signingKey("next")
@@ -435,7 +434,7 @@ func TestAFailedSaveIsLoggedOnce(t *testing.T) {
 }
 
 func TestKeysAreSavedAgainAfterTheCopyHasExpired(t *testing.T) {
-	inCluster(t, 0, func(c *cluster) {
+	inCluster(t, func(c *cluster) {
 		c.pass(25 * time.Hour)
 		c.login(c.a, accepted)
 		c.stopIssuer()
@@ -444,26 +443,9 @@ func TestKeysAreSavedAgainAfterTheCopyHasExpired(t *testing.T) {
 	})
 }
 
-func TestSavedKeysWaitForTheirFeatureLevel(t *testing.T) {
-	inCluster(t, feature.SavedKeys-1, func(c *cluster) {
-		c.login(c.a, accepted)
-		if n := len(c.saves()); n > 0 {
-			c.t.Fatalf("keys were saved %d times below their level", n)
-		}
-		if _, err := c.Proposer.Propose(c.t.Context(), &command.SetFeatureLevel{Level: feature.SavedKeys}); err != nil {
-			c.t.Fatal(err)
-		}
-		c.stopIssuer()
-		c.pass(time.Minute)
-		c.login(c.a, accepted)
-		c.failOver()
-		c.login(c.a, accepted)
-	})
-}
-
 // The provider's endpoints are saved with its keys. A callback that has saved keys and then fails may still be retried.
 func TestBrowserLoginsWithSavedKeys(t *testing.T) {
-	inCluster(t, 0, func(c *cluster) {
+	inCluster(t, func(c *cluster) {
 		const back = "http://localhost:8250/oidc/callback"
 		c.write("role/staff", params{"user_claim": "sub", "bound_subject": "ann", "allowed_redirect_uris": back})
 		c.stopIssuer()

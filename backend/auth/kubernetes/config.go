@@ -30,7 +30,7 @@ type config struct {
 	// Written has the texts as they were sent, where that differs from the stored form.
 	Written field.Written `json:"written,omitempty"`
 	// LocalCA means that settlePodToken has set NoLocal to keep the pod's token from a namespace, although the request did not ask for
-	// that. The pod's CA certificate is then still used. Releases before 0.7.0 know only NoLocal, and use neither.
+	// that. The pod's CA certificate is then still used.
 	LocalCA bool `json:"local_ca,omitempty"`
 }
 

@@ -103,7 +103,7 @@ func readTime(to *time.Duration, name, value string) error {
 		return badOption(name, value, fmt.Sprintf("give a time from %v to %v, such as 15m", MinLockout, MaxLockout))
 	}
 
-	// An option is stored as it was written, and members of earlier releases cannot read days together with other units.
+	// An option is stored as it was written, and release 0.9.0 refuses days together with other units when it reads one.
 	if _, rest, _ := strings.Cut(value, "d"); rest != "" {
 		return badOption(name, value, fmt.Sprintf("write it without days, as %v", d))
 	}

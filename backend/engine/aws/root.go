@@ -113,7 +113,7 @@ func writeRoot(ctx context.Context, req *backend.Request, _ string) (*backend.Re
 		}
 
 		in := rootFields.Read(req.Params)
-		if advice, err = r.Schedule.ReadRoot(ctx, req, in); err != nil {
+		if advice, err = r.Schedule.ReadRoot(req, in); err != nil {
 			return err
 		}
 		if warnings, err = r.edit(req, in); err != nil {

@@ -1,7 +1,6 @@
 package database
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -12,8 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
-	"github.com/leasehold/leasehold/internal/feature"
-	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/backend/stored"
 )
 
 // bundleOf returns PEM of exactly this size, with a certificate at its start.
@@ -34,16 +32,9 @@ func redisAt(more map[string]any) map[string]any {
 	return fields
 }
 
-// writeAtLevel writes the connection main in a cluster with a feature level.
-func writeAtLevel(t *testing.T, m *backendtest.TenantMount, level uint32, params map[string]any) error {
-	req := m.Request(backend.Write, "config/main", params)
-	req.AwaitLevel = func(_ context.Context, needs uint32) error {
-		if needs > level {
-			return lease.Errorf(lease.Unavailable, "it needs level %d", needs)
-		}
-		return nil
-	}
-	_, err := m.Spec.Handle(t.Context(), req)
+// writeMain writes the connection main.
+func writeMain(t *testing.T, m *backendtest.TenantMount, params map[string]any) error {
+	_, err := m.Spec.Handle(t.Context(), m.Request(backend.Write, "config/main", params))
 	return err
 }
 
@@ -55,18 +46,16 @@ func readDetails(t *testing.T, m *backendtest.TenantMount) map[string]any {
 	return resp.Data["connection_details"].(map[string]any)
 }
 
-// Release 0.7.0 refuses more than 64 KiB whenever it connects, so its leader could not even revoke.
-func TestT30_ALongBundleWaitsForItsLevel(t *testing.T) {
-	const released = 64 << 10
+// A bundle is stored in another form once it is longer than stored.MaxInline.
+func TestALongBundleIsKept(t *testing.T) {
 	for _, tt := range []struct {
-		size  int
-		level uint32
-		want  string
+		size int
+		want string
 	}{
-		{released, feature.LongCAs - 1, "<nil>"},
-		{released + 1, feature.LongCAs - 1, "it needs level"},
-		{dialect.MaxCA, feature.LongCAs, "<nil>"},
-		{dialect.MaxCA + 1, feature.LongCAs, "may have at most 229376 bytes"},
+		{stored.MaxInline, "<nil>"},
+		{stored.MaxInline + 1, "<nil>"},
+		{dialect.MaxCA, "<nil>"},
+		{dialect.MaxCA + 1, "may have at most 229376 bytes"},
 	} {
 		ca := bundleOf(t, tt.size)
 		for _, params := range []map[string]any{
@@ -74,9 +63,9 @@ func TestT30_ALongBundleWaitsForItsLevel(t *testing.T) {
 		} {
 			m, _ := newTenantMount(t)
 			params["tls_ca"] = ca
-			err := writeAtLevel(t, m, tt.level, params)
+			err := writeMain(t, m, params)
 			if !strings.Contains(fmt.Sprint(err), tt.want) {
-				t.Errorf("%s with %d bytes at level %d: got %v, want %s", params["plugin_name"], tt.size, tt.level, err, tt.want)
+				t.Errorf("%s with %d bytes: got %v, want %s", params["plugin_name"], tt.size, err, tt.want)
 			}
 			if err != nil {
 				continue
@@ -94,34 +83,34 @@ func TestT30_ALongBundleWaitsForItsLevel(t *testing.T) {
 func TestT30_TheCertificatesOfRedisStayWithinTheReleasedLimitTogether(t *testing.T) {
 	m, _ := newTenantMount(t)
 	half := bundleOf(t, 40<<10)
-	err := writeAtLevel(t, m, feature.Current, redisAt(map[string]any{"tls": true, "ca_cert": half, "tls_ca": half}))
+	err := writeMain(t, m, redisAt(map[string]any{"tls": true, "ca_cert": half, "tls_ca": half}))
 	if !strings.Contains(fmt.Sprint(err), "send a longer bundle as tls_ca") {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestT30_TheProvidersDefaultCAIsNotStoredAsOne(t *testing.T) {
+func TestTheProvidersDefaultCAIsNotStoredAsOne(t *testing.T) {
 	m, _ := newTenantMount(t)
-	if err := writeAtLevel(t, m, feature.Redis, redisAt(map[string]any{"ca_cert": "0", "insecure_tls": true})); err != nil {
+	if err := writeMain(t, m, redisAt(map[string]any{"ca_cert": "0", "insecure_tls": true})); err != nil {
 		t.Fatal(err)
 	}
 	if got := readDetails(t, m)["ca_cert"]; got != "0" {
 		t.Errorf("it is read as %q", got)
 	}
 
-	// An older leader would take the option for a certificate, and refuse to connect.
+	// The stored option would be taken for a certificate.
 	c, _ := connections.Get(m.Store, "main")
 	if c.Options["ca"] != nil {
 		t.Errorf("it is stored as %s", c.Options["ca"])
 	}
 
-	// Nor does that leader know that a real certificate replaces what was sent before.
+	// A release before 0.8.0 may have stored a real certificate, and left what was sent before.
 	c.Options["ca"] = json.RawMessage(`"real"`)
 	if err := connections.Put(t.Context(), m.Store, "main", c); err != nil {
 		t.Fatal(err)
 	}
 	if got := readDetails(t, m)["ca_cert"]; got != "real" {
-		t.Errorf("after its write, it is read as %q", got)
+		t.Errorf("beside a real certificate, it is read as %q", got)
 	}
 }
 

@@ -4,8 +4,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-
-	"github.com/leasehold/leasehold/internal/feature"
 )
 
 func withClientURL(plugin, address string) *connection {
@@ -64,14 +62,5 @@ func TestInvalidClientURLs(t *testing.T) {
 		} else if strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: the error shows the password: %v", address, err)
 		}
-	}
-}
-
-func TestT30_AClientURLWaitsForItsLevel(t *testing.T) {
-	if got := withClientURL("postgresql", "postgresql://db").level(); got != feature.ClientURLs {
-		t.Errorf("got level %d", got)
-	}
-	if got := withClientURL("postgresql", "").level(); got != 0 {
-		t.Errorf("without one: got level %d", got)
 	}
 }

@@ -1,7 +1,6 @@
 package database_test
 
 import (
-	"context"
 	"encoding/json"
 	"maps"
 	"reflect"
@@ -98,23 +97,6 @@ func TestADialectOfAnotherPackageServesStaticRoles(t *testing.T) {
 	m.write("static-roles/app", map[string]any{"overlap": "10m"})
 	wantPasswords(shownAfter("rotate-role/app", nil), first)
 	wantPasswords(shownAfter("rotate-role/app", map[string]any{"skip_overlap": true}))
-}
-
-func TestADialectWaitsForItsFeatureLevel(t *testing.T) {
-	m, db := newMemoryMount(t)
-	db.level = 9
-	for level, want := range map[uint32]bool{8: false, 9: true} {
-		req := m.request(backend.Write, "config/main", memoryConnection)
-		req.AwaitLevel = func(_ context.Context, needs uint32) error {
-			if needs > level {
-				return lease.Errorf(lease.Unavailable, "too low")
-			}
-			return nil
-		}
-		if _, err := m.engine.Handle(t.Context(), req); (err == nil) != want {
-			t.Errorf("at level %d: got %v, want success: %t", level, err, want)
-		}
-	}
 }
 
 func TestADialectBelongsToOneEngine(t *testing.T) {

@@ -34,7 +34,7 @@ func (b *Backend) LockOut(ctx context.Context, batch []*backend.Destruction) (in
 		return 0, err
 	}
 
-	// Leases from below feature.Connections do not name their connection, so one batch can span several. They are served concurrently.
+	// Leases from a release before 0.6.0 do not name their connection, so one batch can span several. They are served concurrently.
 	groups := byConnection(batch)
 	counts, errs := make([]int, len(groups)), make([]error, len(groups))
 	var wg sync.WaitGroup

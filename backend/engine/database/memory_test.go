@@ -14,7 +14,6 @@ import (
 
 // memory is a kind of database with one server, and none of the optional interfaces. It serves one call at a time.
 type memory struct {
-	level uint32
 	users map[string]*memoryUser
 	drops []memoryDrop
 }
@@ -42,7 +41,7 @@ func (m *memory) accepts(username string, passwords ...string) error {
 }
 
 func (m *memory) Traits() dialect.Traits {
-	return dialect.Traits{Level: m.level, MaxLoginName: 64, Passwords: dialect.TwoPasswords}
+	return dialect.Traits{MaxLoginName: 64, Passwords: dialect.TwoPasswords}
 }
 
 func (*memory) Parse(_ dialect.Purpose, statements []string) (dialect.Script, error) {

@@ -2,7 +2,6 @@ package database
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 
@@ -72,8 +71,8 @@ func policyInConfig(in *field.Reader, current string) string {
 
 // admitOwnPolicy returns an error if the password policy of a connection that is written cannot be used for rotate-root. A policy that does
 // not exist yet only gives advice.
-func (c *connection) admitOwnPolicy(ctx context.Context, req *backend.Request, before *connection) (advice []string, err error) {
-	if advice, err = req.AdmitPasswordPolicy(ctx, c.PasswordPolicy); advice != nil || err != nil {
+func (c *connection) admitOwnPolicy(req *backend.Request, before *connection) (advice []string, err error) {
+	if advice, err = req.AdmitPasswordPolicy(c.PasswordPolicy); advice != nil || err != nil {
 		return advice, err
 	}
 
@@ -134,8 +133,8 @@ func (c *connection) checkPoliciesOfRoles(req *backend.Request, name string, bef
 
 // admitPolicy checks the statements of a role that is written against its policy or the connection's, as far as those exist yet.
 // c may be nil.
-func (r *role) admitPolicy(ctx context.Context, req *backend.Request, c *connection) (advice []string, err error) {
-	if advice, err = req.AdmitPasswordPolicy(ctx, r.PasswordPolicy); err != nil {
+func (r *role) admitPolicy(req *backend.Request, c *connection) (advice []string, err error) {
+	if advice, err = req.AdmitPasswordPolicy(r.PasswordPolicy); err != nil {
 		return nil, err
 	}
 

@@ -3,8 +3,6 @@
 package database_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -250,19 +248,6 @@ func TestAPolicyThatIsDeletedStopsOnlyNewPasswords(t *testing.T) {
 	must(t, l.destroy(t.Context()))
 	m.role("app", withPolicy("", nil))
 	m.wantPassword(m.issue("app").name, "of-the-connection")
-}
-
-func TestNamingAPolicyWaitsForItsLevel(t *testing.T) {
-	m, tooLow := newMount(t, "postgres"), errors.New("too low")
-	m.connect(m.srv.Addr, nil)
-	m.role("app", nil)
-	for path, params := range map[string]map[string]any{"config/main": {"password_policy": "a"}, "roles/app": withPolicy("a", nil)} {
-		req := m.request(backend.Write, path, params)
-		req.AwaitLevel = func(_ context.Context, level uint32) error { return map[bool]error{true: tooLow}[level > 8] }
-		if _, err := m.engine.Handle(t.Context(), req); !errors.Is(err, tooLow) {
-			t.Errorf("%s: got %v, want %v", path, err, tooLow)
-		}
-	}
 }
 
 // MariaDB quotes a statement from its fault on, with the password as it was escaped.

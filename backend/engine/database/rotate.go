@@ -59,8 +59,8 @@ func (b *Backend) rotateRoot(ctx context.Context, req *backend.Request, name str
 }
 
 // readSchedule applies the fields of a write that schedule rotate-root.
-func (c *connection) readSchedule(ctx context.Context, req *backend.Request, in *field.Reader) (advice []string, err error) {
-	advice, err = c.Schedule.ReadRoot(ctx, req, in)
+func (c *connection) readSchedule(req *backend.Request, in *field.Reader) (advice []string, err error) {
+	advice, err = c.Schedule.ReadRoot(req, in)
 	if err == nil && c.Schedule.IsSet() && (c.Username == "" || c.Password == "") {
 		err = lease.Errorf(lease.Invalid, "a scheduled rotation needs a username and a password to start from: write them too")
 	}

@@ -93,8 +93,7 @@ func (r runs) with(id string) runs {
 	return append(runs{id}, others[:min(len(others), maxRuns-1)]...)
 }
 
-// releasedRecords has the records of release 0.6.0, which repairs a server by itself. They are never written here, because a leader of that
-// release would act on them. Nor are they deleted while their connections exist, because it would take that for a change of server.
+// releasedRecords has the records of release 0.6.0, which repaired a server by itself. They are read, and deleted with their connections.
 var releasedRecords = stored.Collection[releasedRecord]{Prefix: "failover/servers/", Noun: "server of the connection"}
 
 // releasedChecksPrefix begins the keys of that release's records about static roles.

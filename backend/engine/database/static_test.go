@@ -12,7 +12,6 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
 func TestAStaticRoleKeepsItsAccountAndReplacesItsPassword(t *testing.T) {
@@ -250,19 +249,6 @@ func TestStaticRolesRefuseWhatCannotWork(t *testing.T) {
 	_, err = s.do(backend.Read, "static-creds/app", nil)
 	wantError(t, err, lease.Internal, `"app" is not an allowed role`)
 	wantError(t, s.try("rotate-role/app", nil), lease.Internal, `"app" is not an allowed role`)
-}
-
-func TestStaticRolesWaitForTheirFeatureLevel(t *testing.T) {
-	s := newStatics(t, "postgres")
-	s.World = lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{s.engine}, FeatureLevel: 8})
-	s.mount = s.Enable("db", "database", lease.MountConfig{})
-	s.write("config/main", s.connection(nil))
-	if err := s.try("static-roles/app", s.role(nil)); err == nil {
-		t.Fatal("a static role was created at level 8")
-	} else {
-		wantPart(t, err.Error(), "level 9")
-	}
-	s.wantWorks(shown{username: s.a, password: firstPassword}, true)
 }
 
 func TestAnInventoryHasNoStaticAccounts(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
 // read returns the data of a response as a client gets it.
@@ -130,14 +129,6 @@ func TestAConnectionCanSkipTheFirstRotationOfItsRoles(t *testing.T) {
 		s.write("static-roles/other", s.role(fields{"username": s.b, "skip_import_rotation": false}))
 		s.wantWorks(shown{username: s.b, password: firstPassword}, false)
 	})
-}
-
-func TestSkippingFirstRotationsWaitsForItsFeatureLevel(t *testing.T) {
-	s := newStatics(t, "mariadb")
-	s.World = lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{s.engine}, FeatureLevel: 9})
-	s.mount = s.Enable("db", "database", lease.MountConfig{})
-	s.write("config/main", s.connection(fields{"skip_static_role_import_rotation": false}))
-	wantError(t, s.try("config/main", fields{"skip_static_role_import_rotation": true}), lease.Unavailable, "level 10")
 }
 
 // PostgreSQL 15 does not ask for the ADMIN OPTION, so the test looks it up.

@@ -3,7 +3,6 @@
 package database_test
 
 import (
-	"encoding/json"
 	"regexp"
 	"strings"
 	"testing"
@@ -24,20 +23,13 @@ func (m *mount) lifeOfALogin() *login {
 	return l
 }
 
-// wantURLs checks the URL that a read shows, and the one that nodes of feature level 6 take from the store.
-func (m *mount) wantURLs(shown, forOlderNodes string) {
+// wantURL checks the URL that a read shows.
+func (m *mount) wantURL(shown string) {
 	m.t.Helper()
 	resp, err := m.do(backend.Read, "config/main", nil)
 	must(m.t, err)
 	if got := resp.Data["connection_details"].(map[string]any)["connection_url"]; got != shown {
 		m.t.Errorf("a read shows %s, want %s", got, shown)
-	}
-	data, _, err := m.store.Get("config/main")
-	must(m.t, err)
-	var stored struct{ URL string }
-	must(m.t, json.Unmarshal(data, &stored))
-	if stored.URL != forOlderNodes {
-		m.t.Errorf("older nodes read %s, want %s", stored.URL, forOlderNodes)
 	}
 }
 
@@ -47,13 +39,11 @@ func TestUsernameWithASuffix(t *testing.T) {
 		quote := map[string]string{"postgres": `"`, "mariadb": "'"}[kind]
 		url := m.srv.URL(m.srv.Addr)
 		user := func(text string) string { return strings.Replace(url, "{{username}}", text, 1) }
-		forms := [][3]string{{"keeper@srv", user("{{username}}@srv"), user("keeper@srv")},
-			{"keeper.project", user("{{ username }}.project"), user("keeper.project")}}
+		forms := [][2]string{{"keeper@srv", user("{{username}}@srv")}, {"keeper.project", user("{{ username }}.project")}}
 		if kind == "postgres" {
 			words := "host=127.0.0.1 port=" + strings.TrimPrefix(m.srv.Addr, "127.0.0.1:") + " dbname=postgres password={{password}} user="
-			forms[0][2] = user("keeper%40srv")
-			forms = append(forms, [3]string{"keeper@a", user("{{username}}%40a"), user("keeper%40a")},
-				[3]string{"keeper@b", words + "{{username}}@b binary_parameters=yes", words + "keeper@b"})
+			forms = append(forms, [2]string{"keeper@a", user("{{username}}%40a")},
+				[2]string{"keeper@b", words + "{{username}}@b binary_parameters=yes"})
 		}
 
 		for _, form := range forms {
@@ -62,7 +52,7 @@ func TestUsernameWithASuffix(t *testing.T) {
 			m.role("app", nil)
 			m.write("rotate-root/main", nil)
 			m.lifeOfALogin()
-			m.wantURLs(form[1], form[2])
+			m.wantURL(form[1])
 		}
 	})
 }
@@ -75,7 +65,7 @@ func TestPgBouncerWithOptionsOfOtherDrivers(t *testing.T) {
 	m.connect("", map[string]any{"connection_url": written})
 	m.role("app", nil)
 	m.lifeOfALogin()
-	m.wantURLs(written, url)
+	m.wantURL(written)
 }
 
 func TestAccountInTheURLReplacesTheStoredOne(t *testing.T) {

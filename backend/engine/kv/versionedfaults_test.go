@@ -418,21 +418,3 @@ func TestTheMostMetadataFitsIntoTheLog(t *testing.T) {
 		t.Errorf("got a command of %d bytes, want %d to %d", len(framed), 100<<10, 256<<10)
 	}
 }
-
-// TestT30_VersionsNeedAllMembers checks that version 2 needs the support of all members, because an older one would serve the
-// mount as version 1 (T30, nodes of several versions).
-func TestT30_VersionsNeedAllMembers(t *testing.T) {
-	two := map[string]string{"version": "2"}
-	for level, want := range map[uint32]lease.Code{3: lease.Unavailable, 4: 0} {
-		w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{kv.New()}, FeatureLevel: level})
-		w.Enable("one/", "kv", lease.MountConfig{})
-		_, enabled := w.Mounts.Enable(t.Context(), mounts.Request{Path: "two", Type: "kv", Options: two})
-		tuned := w.Mounts.Tune(t.Context(), "", "one", mounts.TuneRequest{Options: two})
-		if lease.CodeOf(enabled) != want {
-			t.Errorf("level %d: enable: got %v, want the code %v", level, enabled, want)
-		}
-		if lease.CodeOf(tuned) != want {
-			t.Errorf("level %d: tune: got %v, want the code %v", level, tuned, want)
-		}
-	}
-}

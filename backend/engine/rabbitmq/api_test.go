@@ -6,15 +6,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/engine/rabbitmq"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/lessor/lessortest"
-	"github.com/leasehold/leasehold/lessor/mounts"
 )
 
 // offline returns the parameters of a connection that is not tested, with some of them replaced.
@@ -196,22 +191,5 @@ func TestAnotherAddressIsRefusedWhileThereAreLeases(t *testing.T) {
 	got := m.write("config/connection", offline(params{"connection_uri": "https://other.invalid", "force": true}))
 	if !strings.Contains(got, "stay there") {
 		t.Errorf("got the warning %q", got)
-	}
-}
-
-// A member of the last release could not delete the users (T30).
-func TestAMountWaitsForFeatureLevel8(t *testing.T) {
-	for level, allowed := range map[uint32]bool{7: false, 8: true} {
-		synctest.Test(t, func(t *testing.T) {
-			w := lessortest.NewWith(t, lessortest.Options{
-				Backends: []backend.Backend{rabbitmq.New(rabbitmq.Options{Dialer: dialtest.New(t)})}, FeatureLevel: level,
-			})
-			_, err := w.Mounts.Enable(t.Context(), mounts.Request{Path: "broker", Type: "rabbitmq"})
-			if !allowed {
-				wantError(t, err, lease.Unavailable, "not every member")
-			} else if err != nil {
-				t.Errorf("at level %d: %v", level, err)
-			}
-		})
 	}
 }

@@ -88,12 +88,12 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, _ s
 			return err
 		}
 
-		ofPolicy, err := req.AdmitPasswordPolicy(ctx, c.PasswordPolicy)
+		ofPolicy, err := req.AdmitPasswordPolicy(c.PasswordPolicy)
 		if err != nil {
 			return err
 		}
 
-		advice, err := c.Schedule.ReadRoot(ctx, req, in)
+		advice, err := c.Schedule.ReadRoot(req, in)
 		if err != nil {
 			return err
 		}

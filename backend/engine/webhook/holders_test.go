@@ -1,8 +1,6 @@
 package webhook_test
 
 import (
-	"context"
-	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -17,14 +15,6 @@ func TestMaxHolders(t *testing.T) {
 	m.write("roles/ci", map[string]any{"revoke_url": "https://a.test/r", "secret": strings.Repeat("k", webhook.MinSecret)})
 	wait := map[string]any{"wait": "3s"}
 
-	tooLow := errors.New("the feature level is too low")
-	early := m.request(backend.Write, "roles/ci", map[string]any{"max_holders": "2"})
-	early.AwaitLevel = func(context.Context, uint32) error { return tooLow }
-	if _, err := m.engine.Handle(t.Context(), early); !errors.Is(err, tooLow) {
-		t.Errorf("beside older members: got %v, want %v", err, tooLow)
-	} else if m.prepare("ci", wait).Exclusive != nil {
-		t.Error("beside older members: the limit was stored")
-	}
 	if _, err := m.handle(backend.Write, "roles/ci", map[string]any{"max_holders": "-1"}); err == nil {
 		t.Error("a negative limit was accepted")
 	}

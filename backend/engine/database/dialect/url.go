@@ -11,9 +11,6 @@ type URLParser interface {
 	Adopt(c *Connection) error
 	// MayNameAccount reports whether a URL has a form that can name an account. If not, User may return a default of the driver.
 	MayNameAccount(url string) bool
-	// Resolve returns the URL of c without options of other drivers, and with the username filled in where {{username}} is only a part of a
-	// value. This form is stored, because nodes of feature level 6 understand no other.
-	Resolve(c *Connection) string
 	// User returns the name with which the account logs in. It may be "" if the URL is invalid.
 	User(c *Connection) string
 }

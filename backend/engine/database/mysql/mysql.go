@@ -84,7 +84,7 @@ func (d Dialect) Address(c *dialect.Connection) string {
 
 // config reads the URL, which is a DSN of the driver, and completes it from the other fields of the connection.
 func (d Dialect) config(c *dialect.Connection) (*gomysql.Config, error) {
-	text, err := sqldb.WithTokens(d.Resolve(c))
+	text, err := sqldb.WithTokens(resolveURL(c))
 	if err != nil {
 		return nil, err
 	}

@@ -74,8 +74,8 @@ func endOfAccount(url string) int {
 	return strings.LastIndexByte(url[:slash], '@')
 }
 
-// Resolve implements dialect.URLParser.
-func (Dialect) Resolve(c *dialect.Connection) string {
+// resolveURL returns the URL of c with the username filled in where {{username}} is only a part of a value.
+func resolveURL(c *dialect.Connection) string {
 	at := endOfAccount(c.URL)
 	if at < 0 {
 		return c.URL

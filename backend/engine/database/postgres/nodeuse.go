@@ -47,7 +47,7 @@ const maxOptionFile = 4 << 20
 // TakesFromNode implements dialect.NodeUser. The node's CA files, and PGPASSWORD, which is never sent, do not count.
 func (d Dialect) TakesFromNode(c *dialect.Connection) (taken []dialect.Borrowed) {
 	// These errors are ignored, because config refuses such a URL, so it is never used.
-	text, _ := sqldb.WithTokens(d.Resolve(c))
+	text, _ := sqldb.WithTokens(resolveURL(c))
 	named, _ := namedFiles(text)
 
 	// These options count as a use of the node even on a node where they have no effect at present.
@@ -128,7 +128,7 @@ func hasOwnPassword(text, password string) bool {
 // takenVariables returns the node's environment variables that supply the host, the port, the user, the database or the setting "options".
 // It leaves out one whose value is also in the URL, since that reveals nothing.
 func (d Dialect) takenVariables(c *dialect.Connection, config *pgx.ConnConfig) (taken []dialect.Borrowed) {
-	written := d.Resolve(c) + " " + c.Username
+	written := resolveURL(c) + " " + c.Username
 	if decoded, err := url.PathUnescape(written); err == nil {
 		written = decoded
 	}

@@ -167,7 +167,7 @@ func hostPort(host string, port uint16) string {
 // config returns the driver's configuration for a connection. Whoever connects with it must set its password, which is never put into the
 // URL and so needs no escaping.
 func (d Dialect) config(c *dialect.Connection) (*pgx.ConnConfig, error) {
-	text, err := sqldb.WithTokens(d.Resolve(c))
+	text, err := sqldb.WithTokens(resolveURL(c))
 	if err != nil {
 		return nil, err
 	}

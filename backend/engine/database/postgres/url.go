@@ -97,8 +97,9 @@ func (d Dialect) Adopt(c *dialect.Connection) error {
 	return err
 }
 
-// Resolve implements dialect.URLParser.
-func (Dialect) Resolve(c *dialect.Connection) string {
+// resolveURL returns the URL of c without options of other drivers, and with the username filled in where {{username}} is only a part of a
+// value.
+func resolveURL(c *dialect.Connection) string {
 	// In a connection string, the username is escaped with backslashes.
 	if !isURL(c.URL) {
 		text := keywordOption.ReplaceAllStringFunc(c.URL, func(option string) string {

@@ -29,18 +29,18 @@ type mount struct {
 	mount  *lease.Mount
 }
 
-func emptyMount(t testing.TB, level uint32) *mount { return emptyMountVia(t, dialtest.New(t), level) }
+func emptyMount(t testing.TB) *mount { return emptyMountVia(t, dialtest.New(t)) }
 
-func emptyMountVia(t testing.TB, dialer dial.Dialer, level uint32) *mount {
+func emptyMountVia(t testing.TB, dialer dial.Dialer) *mount {
 	engine := database.New(database.Options{Dialer: dialer})
 	t.Cleanup(func() { engine.Close() })
-	w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{engine}, FeatureLevel: level})
+	w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{engine}})
 	return &mount{w, t, engine, w.Enable("redis", "database", lease.MountConfig{})}
 }
 
 func newMount(t testing.TB, config params) *mount {
 	t.Helper()
-	return emptyMount(t, 0).setUp(config)
+	return emptyMount(t).setUp(config)
 }
 
 func (m *mount) setUp(config params) *mount {

@@ -26,7 +26,7 @@ func TestWrongConnectionsAreNamed(t *testing.T) {
 	t.Parallel()
 	srv, stopped := dbtest.StartRedis(t), dbtest.StartRedis(t)
 	stopped.Kill()
-	m := emptyMount(t, 0)
+	m := emptyMount(t)
 
 	for want, config := range map[string]params{
 		"host cannot be empty":         {},
@@ -45,9 +45,6 @@ func TestWrongConnectionsAreNamed(t *testing.T) {
 		_, err := m.try("config/main", connection(config))
 		wantText(t, err, want)
 	}
-
-	_, err := emptyMount(t, 7).try("config/main", connection(listed(srv)))
-	wantText(t, err, "feature level 8")
 }
 
 // Otherwise a wrong address could not be corrected.

@@ -39,7 +39,7 @@ func TestARoundKeepsTheUsersOfOtherEngines(t *testing.T) {
 func TestARoundDoesNotOvertakeTheRateOfRevocations(t *testing.T) {
 	t.Parallel()
 	srv := dbtest.StartRedis(t)
-	m := emptyMount(t, 0)
+	m := emptyMount(t)
 	for rate, stays := range []bool{false, true} {
 		m.mount = m.Enable(fmt.Sprint("rate", rate), "database", lease.MountConfig{RevokeRate: rate})
 		l := m.setUp(listed(srv)).issue()
@@ -69,7 +69,7 @@ func TestS15_ANodeThatLeftItsClusterDoesNotSpeakForIt(t *testing.T) {
 	if m.revoke(second) == "" {
 		t.Error("the node that left has confirmed a revocation for its cluster")
 	}
-	_, err := emptyMount(t, 0).try("config/main",
+	_, err := emptyMount(t).try("config/main",
 		connection(params{"nodes": nodes[1].Addr, "cluster": true, "allowed_networks": "127.0.0.0/8"}))
 	wantText(t, err, nodes[1].Addr, "knows no node with slots")
 }
@@ -81,7 +81,7 @@ func TestASentinelThatAnnouncesItselfGetsNoPassword(t *testing.T) {
 	sentinel.Do("SENTINEL", "MONITOR", "itself", host, port, "1")
 	config := bySentinel(sentinel, nodes[0].Host)
 	config["sentinel_master_name"] = "itself"
-	_, err := emptyMount(t, 0).try("config/main", connection(config))
+	_, err := emptyMount(t).try("config/main", connection(config))
 	wantText(t, err, "not in allowed_networks")
 	if log := sentinel.Do("ACL", "LOG"); log != "[]" {
 		t.Errorf("it got a password: %s", log)

@@ -34,7 +34,7 @@ func TestT24_RepliesAreLimitedAndNeverQuoted(t *testing.T) {
 				}
 			}()
 
-			_, err := emptyMountVia(t, dialer, 0).try("config/main", connection(params{"nodes": listener.Addr().String()}))
+			_, err := emptyMountVia(t, dialer).try("config/main", connection(params{"nodes": listener.Addr().String()}))
 			wantText(t, err, want)
 			if err != nil && strings.Contains(err.Error(), "words of") {
 				t.Errorf("the error quotes the server: %v", err)

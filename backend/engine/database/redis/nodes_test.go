@@ -156,7 +156,7 @@ func TestSessionsEndAtTheKnownNodesWhileNoSentinelResponds(t *testing.T) {
 func TestAnAnnouncedAddressGetsNoPasswordUnlessItIsAllowed(t *testing.T) {
 	t.Parallel()
 	sentinel, nodes := dbtest.StartSentinel(t, 1)
-	m := emptyMount(t, 0)
+	m := emptyMount(t)
 	nodes[1].Do("ACL", "DELUSER", dbtest.RedisUser) // so that it logs each attempt
 	_, err := m.try("config/main", connection(bySentinel(sentinel, "")))
 	wantText(t, err, "allowed_networks: the password would be sent")
@@ -233,7 +233,7 @@ func TestTLS(t *testing.T) {
 		"would not be used": {"tls": false, "ca_cert": srv.CA},
 	} {
 		config["nodes"] = srv.Addr
-		_, err := emptyMount(t, 0).try("config/main", connection(config))
+		_, err := emptyMount(t).try("config/main", connection(config))
 		wantText(t, err, want)
 	}
 	newMount(t, params{"nodes": srv.Addr, "tls": true, "insecure_tls": true}).issue().wantAt(true, srv)

@@ -19,7 +19,7 @@ func TestPasswordsOfAPolicyLogIn(t *testing.T) {
 		text += fmt.Sprintf("rule \"charset\" { charset = %q, min-chars = 1 }\n", string(c))
 	}
 	node := dbtest.StartRedisWithACLFile(t)
-	m := emptyMount(t, 0)
+	m := emptyMount(t)
 	must(t, m.Policies.PutPassword(t.Context(), "", "odd", text))
 	m.setUp(params{"connection_url": "redis://{{username}}:{{password}}@" + node.Addr, "persistence": "aclfile", "password_policy": "odd"})
 	m.write("rotate-root/main", nil)

@@ -19,8 +19,8 @@ func (s *settings) tlsConfig(deployment *Config) (*tls.Config, error) {
 	with := s.conn.TLS
 	with.CA = strings.TrimSpace(with.CA)
 
-	// The certificates of ca_cert are added to those of tls_ca. Together they are limited to dialect.MaxPEM, because the feature level that
-	// a longer bundle needs is checked only for tls_ca.
+	// The certificates of ca_cert are added to those of tls_ca. Together they are limited to dialect.MaxPEM, because release 0.9.0 cannot
+	// connect with more.
 	if s.CA != "" {
 		if with.CA = strings.TrimSpace(s.CA + "\n" + with.CA); len(with.CA) > dialect.MaxPEM {
 			return nil, fmt.Errorf("ca_cert: may have at most %d bytes of PEM: send a longer bundle as tls_ca, and clear ca_cert",

@@ -31,9 +31,6 @@ func (Dialect) Adopt(c *dialect.Connection) error {
 // MayNameAccount implements dialect.URLParser. It is always true, since User never falls back to a default.
 func (Dialect) MayNameAccount(string) bool { return true }
 
-// Resolve implements dialect.URLParser. It returns the URL as it is.
-func (Dialect) Resolve(c *dialect.Connection) string { return c.URL }
-
 // User implements dialect.URLParser.
 func (Dialect) User(c *dialect.Connection) string { return c.Username }
 
