@@ -6,6 +6,8 @@ import (
 	"os"
 	"strconv"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/duration"
 )
 
 // Defaults of a Config.
@@ -104,7 +106,7 @@ func ConfigFromEnv() (Config, error) {
 	}
 
 	if v, name := Env("CLIENT_TIMEOUT"); name != "" {
-		timeout, err := parseSeconds(v)
+		timeout, err := duration.Parse(v)
 		if err != nil {
 			return Config{}, fmt.Errorf("%s is %q: it must be seconds or a duration such as 30s", name, v)
 		}
@@ -125,12 +127,4 @@ func ConfigFromEnv() (Config, error) {
 	}
 
 	return config, nil
-}
-
-// parseSeconds reads a bare number as seconds and anything else as a Go duration.
-func parseSeconds(text string) (time.Duration, error) {
-	if n, err := strconv.Atoi(text); err == nil {
-		return time.Duration(n) * time.Second, nil
-	}
-	return time.ParseDuration(text)
 }

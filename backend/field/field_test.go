@@ -56,7 +56,8 @@ func TestDuration(t *testing.T) {
 		{"-1d", 0, "cannot provide negative value '-86400'"},
 		{"-500ms", 0, "cannot provide negative value '-500ms'"},
 		{"-99999999999999", 0, "cannot provide negative value '-9223372036'"},
-		{"xd", 0, `strconv.ParseInt: parsing "x": invalid syntax`},
+		{"xd", 0, `time: invalid duration "xd"`},
+		{"1.5d", 36 * time.Hour, ""},
 		{true, 0, "could not parse duration from input"},
 		{[]any{"1h"}, 0, "could not parse duration from input"},
 	}

@@ -1,54 +1,50 @@
 package field
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/duration"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
-// MaxDuration is the longest time.Duration in whole seconds, 292 years. A larger number of seconds or days is read as this duration, so
-// that a limit applies to it and no overflow occurs (S4, no renewal exceeds the maximum TTL). A value that is too large to be parsed at all
-// is an error.
-const MaxDuration = math.MaxInt64 / time.Second * time.Second
+// MaxDuration is the longest duration. A larger number of seconds or days is read as this duration, so that a limit applies to it and no
+// overflow occurs (S4, no renewal exceeds the maximum TTL). A value that is too large to be parsed at all is an error.
+const MaxDuration = duration.Max
 
-// ParseDuration reads a duration: whole seconds as a number or text, Go's syntax ("1h30m"), whole days ("1d"), or whole days
-// followed by Go's syntax ("1d12h"). Nil and "" are zero. A positive value below one second becomes one second, since zero nearly
-// always means the default; other fractions of a second are cut off. Negative values are errors. The error has Vault's text.
+// ParseDuration reads a duration: whole seconds as a number, or a text for duration.Parse. Nil and "" are zero. A positive value below one
+// second becomes one second, since zero nearly always means the default; other fractions of a second are cut off. Negative values are
+// errors.
 func ParseDuration(v any) (time.Duration, error) {
 	var d time.Duration
+	var err error
 	switch v := v.(type) {
 	case nil:
 		return 0, nil
 	case json.Number:
 		return ParseDuration(v.String())
 	case string:
-		var err error
-		if d, err = durationText(v); err != nil {
-			return 0, err
-		}
+		d, err = duration.Parse(cmp.Or(v, "0"))
 	case int:
-		d = times(int64(v), time.Second)
+		d, err = duration.FromSeconds(int64(v))
 	case int64:
-		d = times(v, time.Second)
+		d, err = duration.FromSeconds(v)
 	case float64:
-		// A number with a fraction is refused as its text would be, and so is one that is too large to convert safely.
-		if v != math.Trunc(v) || math.Abs(v) > math.MaxInt64/2 {
-			return 0, fmt.Errorf("time: missing unit in duration %q", strconv.FormatFloat(v, 'f', -1, 64))
-		}
-		d = times(int64(v), time.Second)
+		return ParseDuration(strconv.FormatFloat(v, 'f', -1, 64))
 	case time.Duration:
 		d = v
 	default:
 		return 0, errors.New("could not parse duration from input")
+	}
+	if err != nil && !errors.Is(err, duration.ErrRange) {
+		return 0, err
 	}
 
 	// The error shows whole seconds, unless that would be 0.
@@ -80,74 +76,6 @@ func ParseLeeway(v any) (time.Duration, error) {
 		}
 	}
 	return ParseDuration(v)
-}
-
-// durationText reads a duration in any of the forms of text that ParseDuration accepts. The result may be negative.
-func durationText(s string) (time.Duration, error) {
-	if s == "" {
-		return 0, nil
-	}
-	if n, ok := wholeNumber(s); ok {
-		return times(n, time.Second), nil
-	}
-
-	if days, ok := strings.CutSuffix(s, "d"); ok {
-		n, err := strconv.ParseInt(days, 10, 64)
-		if err != nil {
-			return 0, err
-		}
-		return times(n, 24*time.Hour), nil
-	}
-
-	if m := daysAndRest.FindStringSubmatch(s); m != nil {
-		// The error is ignored: too many digits give the largest number, which times then limits.
-		n, _ := strconv.ParseInt(m[1], 10, 64)
-		days := times(n, 24*time.Hour)
-
-		// The sum is limited too, so that it cannot overflow.
-		if rest, err := time.ParseDuration(m[2]); err == nil {
-			return days + min(rest, MaxDuration-days), nil
-		}
-	}
-
-	return time.ParseDuration(s)
-}
-
-// daysAndRest matches a duration such as 1d12h.
-var daysAndRest = regexp.MustCompile(`^(\d+)d(\d.*)$`)
-
-// maxExact is the limit up to which a float64 represents every whole number exactly.
-const maxExact = 1 << 53
-
-// wholeNumber reads a whole number, also with a decimal point or an exponent: spreadsheets and many libraries write 86400 as 86400.0 or
-// 8.64e4.
-func wholeNumber(s string) (int64, bool) {
-	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
-		return n, true
-	}
-
-	// ParseFloat would also accept words and hexadecimal digits.
-	if strings.Trim(s, "0123456789+-.eE") != "" {
-		return 0, false
-	}
-
-	f, err := strconv.ParseFloat(s, 64)
-	if err != nil || f != math.Trunc(f) || math.Abs(f) > maxExact {
-		return 0, false
-	}
-	return int64(f), true
-}
-
-// times returns n times unit, limited to MaxDuration in both directions.
-func times(n int64, unit time.Duration) time.Duration {
-	limit := int64(MaxDuration / unit)
-	switch {
-	case n > limit:
-		return MaxDuration
-	case n < -limit:
-		return -MaxDuration
-	}
-	return time.Duration(n) * unit
 }
 
 // ParseBool reads true and false, 0 and 1, and the texts of strconv.ParseBool. Nil and "" are
@@ -189,7 +117,7 @@ func ParseInt(v any) (int, error) {
 
 		// If the text is not an integer, it may still be a whole number in another notation, such as 8.64e4. It must fit into an int.
 		n, err := strconv.ParseInt(v, 10, strconv.IntSize)
-		if whole, ok := wholeNumber(v); err != nil && ok && int64(int(whole)) == whole {
+		if whole, ok := duration.WholeNumber(v); err != nil && ok && int64(int(whole)) == whole {
 			return int(whole), nil
 		}
 		if err != nil {

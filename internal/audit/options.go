@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/duration"
 )
 
 // Device is an audit device as the cluster is configured.
@@ -222,7 +224,7 @@ func (s *settings) parseSocket(options map[string]string) error {
 	if text == "" {
 		return nil
 	}
-	timeout, err := parseDuration(text)
+	timeout, err := duration.Parse(text)
 	if err != nil || timeout <= 0 || timeout > maxSocketTimeout {
 		return fmt.Errorf("the option write_timeout must be a duration up to %s, as in 2s, got %q", maxSocketTimeout, text)
 	}
@@ -230,10 +232,8 @@ func (s *settings) parseSocket(options map[string]string) error {
 	return nil
 }
 
-// parseDuration is time.ParseDuration, except that it takes an integer for a number of seconds.
-func parseDuration(text string) (time.Duration, error) {
-	if _, err := strconv.Atoi(text); err == nil {
-		text += "s"
-	}
-	return time.ParseDuration(text)
+// HasBasicDurations reports whether the durations among a device's options have a form that members below feature.DurationForms can read.
+func HasBasicDurations(options map[string]string) bool {
+	text := options["write_timeout"]
+	return text == "" || duration.IsBasic(text)
 }

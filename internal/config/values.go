@@ -3,13 +3,14 @@ package config
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/convert"
+
+	"github.com/leasehold/leasehold/internal/duration"
 )
 
 // wantList returns the error for a value that should be a list, with an example that fits the setting.
@@ -83,7 +84,7 @@ func setFromText(c *Config, key, text string) error {
 		}
 		*p = n
 	case *time.Duration:
-		d, err := parseDuration(text)
+		d, err := duration.Parse(text)
 		if err != nil {
 			return fmt.Errorf(`%q is not a duration: write a number with a unit, such as "500ms" or "2s", or a number of seconds`, text)
 		}
@@ -97,23 +98,4 @@ func setFromText(c *Config, key, text string) error {
 		}
 	}
 	return nil
-}
-
-// days matches the days in a duration, such as the "1d" of "1d12h".
-var days = regexp.MustCompile(`[0-9.]+d`)
-
-// parseDuration reads a number of seconds, or a duration in Go's form that may also have days.
-func parseDuration(text string) (time.Duration, error) {
-	if seconds, err := strconv.ParseInt(text, 10, 32); err == nil {
-		return time.Duration(seconds) * time.Second, nil
-	}
-
-	// time.ParseDuration knows no days, so they are converted to hours first.
-	return time.ParseDuration(days.ReplaceAllStringFunc(text, func(part string) string {
-		n, err := strconv.ParseFloat(strings.TrimSuffix(part, "d"), 64)
-		if err != nil {
-			return part
-		}
-		return strconv.FormatFloat(n*24, 'f', -1, 64) + "h"
-	}))
 }

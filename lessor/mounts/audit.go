@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/barrier"
@@ -68,6 +69,13 @@ func (a *AuditDevices) Enable(ctx context.Context, req AuditRequest, probe func(
 	}
 	if err := probe(d); err != nil {
 		return lease.Invalidf("%v", err)
+	}
+
+	// Every member parses the options, and an older one could not open the device.
+	if !audit.HasBasicDurations(d.Options) {
+		if err := a.replica.AwaitLevel(ctx, feature.DurationForms); err != nil {
+			return err
+		}
 	}
 
 	// Each device hashes secrets with a key of its own, which is sealed before it goes into the log.

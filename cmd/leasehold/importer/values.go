@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/duration"
 )
 
 // values are the fields of a response or a request. Numbers in a response are json.Number. The methods that read a field return the zero
@@ -42,7 +43,7 @@ func (v values) number(name string) int {
 }
 
 func (v values) duration(name string) time.Duration {
-	d, _ := time.ParseDuration(v.text(name))
+	d, _ := duration.Parse(v.text(name))
 	return d
 }
 

@@ -2,14 +2,14 @@ package kit
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/internal/duration"
 )
 
-// Seconds is a flag for a duration in the usual forms that the server accepts: "3600", "1h30m", "7d".
+// Seconds is a flag for a duration in the forms that the server accepts: "3600", "1h30m", "7d".
 type Seconds time.Duration
 
 // String returns the default that help shows: nothing for 0, which means "not set".
@@ -31,34 +31,16 @@ func (s *Seconds) Duration() time.Duration { return time.Duration(*s) }
 
 // Set implements pflag.Value. It refuses negative durations.
 func (s *Seconds) Set(text string) error {
-	d, err := parseDuration(text)
+	d, err := duration.Parse(text)
 	if err != nil {
-		return err
-	}
-	*s = Seconds(d)
-	return nil
-}
-
-// parseDuration parses seconds, a Go duration, or whole days that a Go duration may follow.
-func parseDuration(text string) (time.Duration, error) {
-	// Go's syntax has neither bare numbers nor days, so these two forms replace its result. Days are rewritten as hours: "1d12h" is parsed
-	// as "24h12h".
-	d, err := time.ParseDuration(text)
-	if n, numeric := strconv.ParseInt(text, 10, 32); numeric == nil {
-		d, err = time.Duration(n)*time.Second, nil
-	} else if days, rest, ok := strings.Cut(text, "d"); ok {
-		if n, numeric := strconv.ParseInt(days, 10, 16); numeric == nil {
-			d, err = time.ParseDuration(fmt.Sprintf("%dh%s", n*24, rest))
-		}
-	}
-
-	if err != nil {
-		return 0, fmt.Errorf("%q is not a duration: write seconds (3600) or a number with a unit (90s, 30m, 1h, 7d)", text)
+		return fmt.Errorf("%q is not a duration: write seconds (3600) or a number with a unit (90s, 30m, 1h, 7d)", text)
 	}
 	if d < 0 {
-		return 0, fmt.Errorf("%q is negative", text)
+		return fmt.Errorf("%q is negative", text)
 	}
-	return d, nil
+
+	*s = Seconds(d)
+	return nil
 }
 
 // IncrementFlag adds the flag for the requested TTL to cmd.
