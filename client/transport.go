@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/textfile"
+	"github.com/leasehold/leasehold/internal/textfile/rawfile"
 )
 
 // An HTTP/2 connection is pinged when nothing has arrived on it for pingAfter, and closed if there is no reply within pingTimeout.
@@ -51,9 +51,9 @@ func (t TLSConfig) read() (files tlsFiles, err error) {
 		return files, err
 	}
 
-	files.cert, err = textfile.ReadASCII(t.ClientCert, maxPEMFile)
+	files.cert, err = rawfile.ReadASCII(t.ClientCert, maxPEMFile)
 	if err == nil {
-		files.key, err = textfile.ReadASCII(t.ClientKey, maxPEMFile)
+		files.key, err = rawfile.ReadASCII(t.ClientKey, maxPEMFile)
 	}
 	if err != nil {
 		return files, fmt.Errorf("load client certificate: %w", err)
@@ -84,7 +84,7 @@ func (t TLSConfig) authorities() ([]byte, error) {
 	all := []byte{}
 	for _, name := range names {
 		// Directories within CAPath are skipped, also those behind a link, as in a Kubernetes volume.
-		pem, err := textfile.ReadASCII(name, maxPEMFile)
+		pem, err := rawfile.ReadASCII(name, maxPEMFile)
 		if t.CACert == "" && isDirectory(name) {
 			continue
 		}

@@ -340,8 +340,8 @@ func TestBodiesAsTheyAreSaved(t *testing.T) {
 			}
 		}
 		got := r.root("POST", "secret/x", "{\"a\":\"\xfc\"}")
-		want(t, "Latin-1", got, 400, "failed to decode JSON input: the body is not in UTF-8 but, "+
-			"by the byte 0xFC on line 1, seems to be in ISO 8859-1 or Windows-1252: save it as UTF-8")
+		want(t, "Latin-1", got, 400, "failed to decode JSON input: the body is not in UTF-8: "+
+			"line 1 has an invalid character: save it as UTF-8")
 
 		form := contentType("application/x-www-form-urlencoded") // as curl's -d announces for all data
 		for _, body := range []string{"// what ci gets\n" + plain, "```json\n" + plain + "\n```"} {

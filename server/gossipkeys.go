@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/internal/textfile"
+	"github.com/leasehold/leasehold/internal/textfile/rawfile"
 )
 
 // maxGossipKeyFile limits gossip.key_file, in bytes.
@@ -17,7 +18,7 @@ const maxGossipKeyFile = 4 << 10
 // LoadGossipKeys reads the gossip keys of a file, one in base64 per line: the first encrypts, all decrypt. Errors
 // name the line but not its content.
 func LoadGossipKeys(path string) ([][]byte, error) {
-	text, err := textfile.ReadASCII(path, maxGossipKeyFile)
+	text, err := rawfile.ReadASCII(path, maxGossipKeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("gossip.key_file: %w", err)
 	}

@@ -12,14 +12,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/textfile"
+	"github.com/leasehold/leasehold/internal/textfile/rawfile"
 )
 
 // maxFile is the largest certificate file that is read, in bytes.
 const maxFile = 1 << 20
 
-// ReadPEM reads a file of certificates or of a key. It accepts byte-order marks and UTF-16, as textfile.ReadASCII does.
-func ReadPEM(path string) ([]byte, error) { return textfile.ReadASCII(path, maxFile) }
+// ReadPEM reads a file of certificates or of a key. It accepts byte-order marks and UTF-16, as rawfile.ReadASCII does.
+func ReadPEM(path string) ([]byte, error) { return rawfile.ReadASCII(path, maxFile) }
 
 // Files are the paths of the PEM files that a Store reads.
 type Files struct {

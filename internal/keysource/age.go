@@ -12,8 +12,8 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/textfile/rawfile"
 )
 
 // MaxRecipients limits the offline keys of a node.
@@ -72,7 +72,7 @@ func ParseIdentity(r io.Reader, file string) (Source, error) {
 		return Source{}, err
 	}
 
-	text = charset.ASCII(text)
+	text = rawfile.ASCII(text)
 	if bytes.Contains(text, []byte("age-encryption.org/")) || bytes.Contains(text, []byte("BEGIN AGE ENCRYPTED FILE")) {
 		return Source{}, fmt.Errorf(`%s is encrypted: decrypt it with "age -d" first`, file)
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/textfile"
+	"github.com/leasehold/leasehold/internal/textfile/rawfile"
 )
 
 const (
@@ -50,7 +50,7 @@ func (t Transit) name() string {
 func (t Transit) TLS() (*tls.Config, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.ServerName}
 	if t.CACert != "" {
-		text, err := textfile.ReadASCII(t.CACert, maxPEM)
+		text, err := rawfile.ReadASCII(t.CACert, maxPEM)
 		if err != nil {
 			return nil, fmt.Errorf("tls_ca_cert: %w", err)
 		}
@@ -62,11 +62,11 @@ func (t Transit) TLS() (*tls.Config, error) {
 	if t.ClientCert == "" && t.ClientKey == "" {
 		return conf, nil
 	}
-	chain, err := textfile.ReadASCII(t.ClientCert, maxPEM)
+	chain, err := rawfile.ReadASCII(t.ClientCert, maxPEM)
 	if err != nil {
 		return nil, fmt.Errorf("tls_client_cert: %w", err)
 	}
-	key, err := textfile.ReadASCII(t.ClientKey, maxPEM)
+	key, err := rawfile.ReadASCII(t.ClientKey, maxPEM)
 	if err != nil {
 		return nil, fmt.Errorf("tls_client_key: %w", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/textfile"
+	"github.com/leasehold/leasehold/internal/textfile/rawfile"
 )
 
 const (
@@ -82,7 +83,7 @@ func LoadKeyFile(path string) (keys StaticKeys, warnings []string, err error) {
 			maxKeyFile, KeySize)
 	}
 
-	text, err := textfile.ReadASCII(path, maxKeyFile)
+	text, err := rawfile.ReadASCII(path, maxKeyFile)
 	if err != nil {
 		return nil, nil, fmt.Errorf("seal key file: %w", err)
 	}

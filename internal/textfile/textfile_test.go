@@ -24,10 +24,10 @@ func must(t *testing.T, err error) {
 func TestRead(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	for data, want := range map[string]string{
-		"\xef\xbb\xbfkey":           "key",
-		"\xff\xfek\x00e\x00y\x00":   "key",
-		"\xff\xfe\x00\x00k\x00\x00": path + " is in UTF-32: save it as UTF-8",
-		strings.Repeat("k", 17):     path + " is larger than 16 bytes",
+		"\xef\xbb\xbfkey":         "key",
+		"\xff\xfek\x00e\x00y\x00": "key",
+		"k\xfc":                   path + " is not in UTF-8: line 1 has an invalid character: save it as UTF-8",
+		strings.Repeat("k", 17):   path + " is larger than 16 bytes",
 	} {
 		must(t, os.WriteFile(path, []byte(data), 0o600))
 		got, err := textfile.Read(path, 16)

@@ -23,8 +23,6 @@ func TestDecode(t *testing.T) {
 		"plain": text, "a mark": "\ufeff" + text,
 		"UTF-16, as PowerShell writes it": "\xff\xfe" + utf16As(binary.LittleEndian, text),
 		"UTF-16, the other way round":     "\xfe\xff" + utf16As(binary.BigEndian, text),
-		"UTF-16 without a mark":           utf16As(binary.LittleEndian, text),
-		"the other without a mark":        utf16As(binary.BigEndian, text),
 	} {
 		if got, err := charset.Decode([]byte(data)); err != nil || string(got) != text {
 			t.Errorf("%s: got %q, %v; want %q", what, got, err, text)
@@ -32,17 +30,20 @@ func TestDecode(t *testing.T) {
 	}
 
 	for data, want := range map[string]string{
-		"\xff\xfe\x00\x00a\x00\x00\x00": "is in UTF-32", "\xff\xfea": "is in UTF-16 and ends with an incomplete character",
-		"a\nb\xfc":               "by the byte 0xFC on line 2, seems to be in ISO 8859-1 or Windows-1252: save it as UTF-8",
-		"\x80 and \xfc":          "by the byte 0x80 on line 1, seems to be in Windows-1252",
-		"# \xcf\xf0\xe0\xe2\xe0": "seems to be in a code page such as Windows-1251, GBK or Shift JIS",
+		"\xff\xfe\x00\x00a\x00\x00\x00":    "line 1 has a zero byte",
+		utf16As(binary.LittleEndian, text): "line 1 has a zero byte, as in binary data, UTF-32, or UTF-16 without a byte-order mark",
+		utf16As(binary.BigEndian, "token"): "line 1 has a zero byte",
+		"a\nb\xfc":                         "is not in UTF-8: line 2 has an invalid character: save it as UTF-8",
+		"\ufeffa\nb\xfc":                   "line 2 has an invalid character",
+		"\xff\xfea\x00\n\x00b":             "line 2 has an invalid character", // cut in the middle of a character
+		"\xff\xfe=\xd8a\x00":               "line 1 has an invalid character", // half of a surrogate pair
 	} {
 		if got, err := charset.Decode([]byte(data)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %q, %v; want an error with %q", data, got, err, want)
 		}
 	}
 
-	for _, same := range []string{"", "a", "\x00", "a\x00b\x01", "ab\x00"} { // not text, but valid UTF-8
+	for _, same := range []string{"", "a", "a\x1b[0m", "a\ufffd", "a\ufeff"} {
 		if got, err := charset.Decode([]byte(same)); err != nil || string(got) != same {
 			t.Errorf("%q: got %q, %v; want it as it is", same, got, err)
 		}

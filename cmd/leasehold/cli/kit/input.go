@@ -11,6 +11,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/internal/textfile"
 )
 
@@ -166,7 +167,7 @@ func (in *Input) ReadStdin() (string, error) {
 		return "", Local(err, "reading standard input", "")
 	}
 
-	text, err := textfile.Decode(content)
+	text, err := charset.Decode(content)
 	if err != nil {
 		return "", Local(fmt.Errorf("standard input %w", err), "reading standard input", "")
 	}

@@ -112,10 +112,15 @@ func (p *batchPart) add(line string) {
 		return
 	}
 
-	// The JSON decoder would silently replace bytes that are not UTF-8, so the line is checked first.
+	// The JSON decoder would silently replace bytes that are not UTF-8, as the reader has done with broken UTF-16, so the line is
+	// checked first.
 	var item client.BatchItem
 	if _, err := charset.Decode([]byte(line)); err != nil {
 		p.refuse("the request " + err.Error())
+		return
+	}
+	if strings.Contains(line, "\ufffd") {
+		p.refuse(`the request has U+FFFD, which stands for a broken character: save it as UTF-8, or write \ufffd if you mean it`)
 		return
 	}
 	if err := json.Unmarshal([]byte(line), &item); err != nil {

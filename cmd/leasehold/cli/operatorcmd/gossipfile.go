@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/textfile"
+	"github.com/leasehold/leasehold/internal/textfile/rawfile"
 )
 
 const (
@@ -117,7 +118,7 @@ the key file already or in a FILE. The key file keeps its owner and mode.`,
 func readGossipKeys(files ...string) (map[string]string, error) {
 	keys := make(map[string]string)
 	for _, file := range files {
-		text, err := textfile.ReadASCII(file, maxGossipKeyFile)
+		text, err := rawfile.ReadASCII(file, maxGossipKeyFile)
 		if err != nil {
 			return nil, kit.Local(err, "reading a gossip key", "")
 		}
