@@ -27,7 +27,7 @@ func TestGlobsAreThoseOfARegularExpression(t *testing.T) {
 	for _, pattern := range words("ab*", 5) {
 		re := regexp.MustCompile("^" + strings.ReplaceAll(pattern, "*", ".*") + "$")
 		for _, name := range names {
-			if got, want := glob(pattern, name), re.MatchString(name); got != want {
+			if got, want := matchesAny([]string{pattern}, name), re.MatchString(name); got != want {
 				t.Fatalf("%q on %q: got %v, want %v", pattern, name, got, want)
 			}
 		}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ryanuber/go-glob"
+
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/tokenparams"
@@ -349,32 +351,7 @@ func (r *Role) refuses(name string) bool {
 	return slices.Contains(r.DisallowedPolicies, name) || matchesAny(r.DisallowedPoliciesGlob, name)
 }
 
-// matchesAny reports whether one of the patterns matches a name.
+// matchesAny reports whether one of the patterns matches a name. Every "*" matches any text, including the empty one.
 func matchesAny(patterns []string, name string) bool {
-	return slices.ContainsFunc(patterns, func(p string) bool { return glob(p, name) })
-}
-
-// glob matches a name with a pattern in which every "*" matches any text, including the empty one.
-func glob(pattern, name string) bool {
-	parts := strings.Split(pattern, "*")
-	if len(parts) == 1 {
-		return pattern == name
-	}
-
-	// The first part must begin the name and the last must end it, without overlapping.
-	first, last := parts[0], parts[len(parts)-1]
-	if len(name) < len(first)+len(last) || !strings.HasPrefix(name, first) || !strings.HasSuffix(name, last) {
-		return false
-	}
-
-	// The other parts must follow each other in between. The earliest match of each leaves the most room for the rest.
-	name = name[len(first) : len(name)-len(last)]
-	for _, part := range parts[1 : len(parts)-1] {
-		at := strings.Index(name, part)
-		if at < 0 {
-			return false
-		}
-		name = name[at+len(part):]
-	}
-	return true
+	return slices.ContainsFunc(patterns, func(p string) bool { return glob.Glob(p, name) })
 }

@@ -3,7 +3,10 @@ package database
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
+
+	"github.com/ryanuber/go-glob"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
@@ -134,36 +137,7 @@ func (r *role) checkUsable(req *backend.Request, name string, c *connection, d d
 	return c.checkPolicy(req, r.PasswordPolicy, r.passwordScripts(d)...)
 }
 
-// allows reports whether a role may use the connection. A role must be listed, by name or by a pattern.
+// allows reports whether a role may use the connection. A role must be listed, by name or by a pattern in which "*" matches any text.
 func (c *connection) allows(role string) bool {
-	for _, glob := range c.AllowedRoles {
-		if matches(glob, role) {
-			return true
-		}
-	}
-	return false
-}
-
-// matches reports whether text matches glob, in which "*" matches any text.
-func matches(glob, text string) bool {
-	parts := strings.Split(glob, "*")
-	if len(parts) == 1 {
-		return glob == text
-	}
-
-	// The first part must begin the text, and the last one must end it.
-	rest, ok := strings.CutPrefix(text, parts[0])
-	if !ok {
-		return false
-	}
-
-	// Each part in between is taken at its first occurrence, which leaves the most text for the later ones.
-	for _, part := range parts[1 : len(parts)-1] {
-		i := strings.Index(rest, part)
-		if i < 0 {
-			return false
-		}
-		rest = rest[i+len(part):]
-	}
-	return strings.HasSuffix(rest, parts[len(parts)-1])
+	return slices.ContainsFunc(c.AllowedRoles, func(pattern string) bool { return glob.Glob(pattern, role) })
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ryanuber/go-glob"
+
 	"github.com/leasehold/leasehold/internal/policy"
 )
 
@@ -298,11 +300,7 @@ func (l *login) findPolicies() (why []string) {
 
 // matchesAny reports whether a name matches one of the globs, in which * stands for any text.
 func matchesAny(globs []string, name string) bool {
-	return slices.ContainsFunc(globs, func(glob string) bool {
-		// The glob is quoted, so the expression is valid.
-		matches, _ := regexp.MatchString("^"+strings.ReplaceAll(regexp.QuoteMeta(glob), `\*`, ".*")+"$", name)
-		return matches
-	})
+	return slices.ContainsFunc(globs, func(pattern string) bool { return glob.Glob(pattern, name) })
 }
 
 // guardedBy reports whether a guard may apply to the role. All do, except one that names only other auth methods, and no groups or
