@@ -11,7 +11,7 @@ func TestMemoryLimitAsPeopleWriteIt(t *testing.T) {
 			t.Errorf("%q: got %d, %v, want %d", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"512", "64MiB", "127MiB", "-1GiB", "80%", "much"} {
+	for _, text := range []string{"512", "64MiB", "127MiB", "-1GiB", "80%", "1,5GiB", "much"} {
 		if got, err := ParseMemoryLimit(text); err == nil {
 			t.Errorf("%q: got %d, want an error", text, got)
 		}

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/hbollon/go-edlib"
 )
 
 // Nearest returns the known word with the smallest edit distance to word, or "" if every distance is above most. Of several
@@ -108,28 +110,5 @@ func editDistance(a, b string) int {
 	if len(a) > limit || len(b) > limit {
 		return limit
 	}
-
-	// These are the last three rows of the table of distances. The oldest is needed only for swaps.
-	var before, above, row [limit + 1]int
-	for j := range len(b) + 1 {
-		above[j] = j
-	}
-
-	for i := 1; i <= len(a); i++ {
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			change := 1
-			if a[i-1] == b[j-1] {
-				change = 0
-			}
-			row[j] = min(above[j]+1, row[j-1]+1, above[j-1]+change)
-
-			// Two neighbouring letters that are swapped count as one edit.
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], before[j-2]+1)
-			}
-		}
-		before, above = above, row
-	}
-	return above[len(b)]
+	return edlib.OSADamerauLevenshteinDistance(a, b)
 }

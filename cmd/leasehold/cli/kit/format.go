@@ -1,9 +1,10 @@
 package kit
 
 import (
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
 
 	"github.com/leasehold/leasehold/client"
 )
@@ -27,24 +28,10 @@ func FormatTime(t time.Time) string { return t.Format(time.RFC3339) }
 func HumanSeconds(n int64) string { return FormatDuration(time.Duration(n) * time.Second) }
 
 // Thousands formats a count with commas between groups of three digits: "12,345".
-func Thousands(n int) string {
-	text := strconv.Itoa(n)
-	for i := len(text) - 3; i > 0 && text[i-1] != '-'; i -= 3 {
-		text = text[:i] + "," + text[i:]
-	}
-	return text
-}
+func Thousands(n int) string { return humanize.Comma(int64(n)) }
 
-// FormatSize formats a size in binary units: "1.5 MiB".
-func FormatSize(bytes int64) string {
-	for unit, name := range []string{"B", "KiB", "MiB", "GiB"} {
-		// The first unit in which the size is below 1024 is used, or else the last. Bytes get no decimal place, and the other units one.
-		if part := float64(bytes) / float64(int64(1)<<(10*unit)); part < 1024 || name == "GiB" {
-			return strconv.FormatFloat(part, 'f', min(unit, 1), 64) + " " + name
-		}
-	}
-	return ""
-}
+// FormatSize formats a size in binary units: "1.5 MiB", "32 MiB".
+func FormatSize(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }
 
 // FormatFrozen describes a freeze for a table cell; "" if there is none.
 func FormatFrozen(f *client.Frozen) string {
