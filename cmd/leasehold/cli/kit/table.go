@@ -1,15 +1,21 @@
 package kit
 
 import (
+	"cmp"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"text/tabwriter"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/lease/charset"
 )
+
+// columnGap is the number of spaces between the columns of a table.
+const columnGap = 4
 
 // Table prints rows in columns with four spaces between them, and underlines the first row. An empty cell is printed
 // as "n/a", so that tools which count columns still work.
@@ -26,35 +32,34 @@ func (out *Output) TableOf(rows [][]string, colorOf func(row []string, column in
 	}
 	rows = slices.Insert(slices.Clone(rows), 1, dashes)
 
-	// The cells are measured as they will be printed, but before they are colored, because control sequences take no room.
-	widths := make([]int, len(rows[0]))
+	// Escaped cells have no tabs or line ends of their own. Writing to a Builder cannot fail.
+	var aligned strings.Builder
+	columns := tabwriter.NewWriter(&aligned, 0, 0, columnGap, ' ', 0)
 	for _, row := range rows {
 		for i := range row {
-			row[i] = charset.Escape(row[i])
-			if row[i] == "" {
-				row[i] = "n/a"
-			}
-			widths[i] = max(widths[i], utf8.RuneCountInString(row[i]))
+			row[i] = cmp.Or(charset.Escape(row[i]), "n/a")
 		}
+		fmt.Fprintln(columns, strings.Join(row, "\t"))
 	}
+	columns.Flush()
 
-	var text strings.Builder
-	for n, row := range rows {
-		for i, cell := range row {
-			gap := ""
-			if i < len(row)-1 {
-				gap = strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell)+4)
-			}
-
-			// Rows 0 and 1 are the header and its underline.
-			if n > 1 {
-				cell = out.Paint(out.Stdout, colorOf(row, i), cell)
-			}
-			text.WriteString(cell + gap)
-		}
-		text.WriteByte('\n')
+	// The colors are added afterwards, because tabwriter would count their control sequences. Rows 0 and 1 are the header and its underline.
+	lines := strings.SplitAfter(aligned.String(), "\n")
+	for n := 2; n < len(rows); n++ {
+		lines[n] = out.paintCells(lines[n], rows[n], colorOf)
 	}
-	io.WriteString(out.Stdout, text.String())
+	io.WriteString(out.Stdout, strings.Join(lines, ""))
+}
+
+// paintCells colors the cells of a row in the line that shows them.
+func (out *Output) paintCells(line string, row []string, colorOf func(row []string, column int) Color) string {
+	painted := ""
+	for i, cell := range row {
+		gap, rest, _ := strings.Cut(line, cell)
+		painted += gap + out.Paint(out.Stdout, colorOf(row, i), cell)
+		line = rest
+	}
+	return painted + line
 }
 
 // Print prints a result for a command that has no Output. It prints rows as a table, with the titles in the first row, or value if the flag
