@@ -39,6 +39,7 @@ func AskTerminal(ctx context.Context, prompt string, typing Echo) (string, error
 	}
 	defer t.Close()
 
+	readLine := t.ReadLine
 	if typing == withoutEcho {
 		show, err := t.Hide()
 		if err != nil {
@@ -48,6 +49,7 @@ func AskTerminal(ctx context.Context, prompt string, typing Echo) (string, error
 		// The terminal does not echo the Enter key either, so the prompt's line has to be ended here.
 		defer fmt.Fprintln(t.Screen)
 		defer show()
+		readLine = t.ReadHidden
 	}
 
 	fmt.Fprint(t.Screen, prompt)
@@ -57,7 +59,7 @@ func AskTerminal(ctx context.Context, prompt string, typing Echo) (string, error
 	read := make(chan error, 1)
 	go func() {
 		var err error
-		line, err = terminal.ReadLine(t.Keyboard)
+		line, err = readLine()
 		read <- err
 	}()
 

@@ -2,13 +2,13 @@
 package terminal
 
 import (
+	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"runtime"
-	"strings"
-	"unicode/utf8"
 
 	"golang.org/x/term"
 )
@@ -96,42 +96,40 @@ func SaveMode(tty *os.File) (restore func()) {
 	}
 }
 
-// These are the keys that a terminal in raw mode leaves to the program.
-const (
-	ctrlC, ctrlD, ctrlU, ctrlW = 0x03, 0x04, 0x15, 0x17
-	backspace, del             = 0x08, 0x7f
-)
+// ReadLine returns what is typed up to the end of the line or of the input. The terminal does the line editing.
+func (t *TTY) ReadLine() (string, error) {
+	lines := bufio.NewScanner(t.Keyboard)
+	lines.Scan()
+	return lines.Text(), lines.Err()
+}
 
-// maxTyped limits, in bytes, the input at a prompt. A terminal on Linux has the same limit in its normal mode.
-const maxTyped = 4096
+// ReadHidden is ReadLine for a terminal on which Hide was called. For Ctrl-C it returns context.Canceled.
+func (t *TTY) ReadHidden() (string, error) {
+	return term.NewTerminal(hiddenKeys{t.Keyboard, io.Discard}, "").ReadPassword("")
+}
 
-// ReadLine returns what is typed up to the end of the line or of the input, or up to maxTyped bytes. It does the line editing that a
-// terminal in raw mode leaves out. For Ctrl-C it returns context.Canceled.
-func ReadLine(keyboard io.Reader) (string, error) {
-	var line []byte
-	for key := make([]byte, 1); len(line) < maxTyped; {
-		if _, err := io.ReadFull(keyboard, key); err == io.EOF {
-			break
-		} else if err != nil {
-			return "", err
-		}
+// hiddenKeys is the keyboard as the line editor reads it, and a screen that shows nothing.
+type hiddenKeys struct {
+	keyboard io.Reader
+	io.Writer
+}
 
-		// Ctrl-U erases the line, Ctrl-W the last word, and Backspace the last character, which may have several bytes.
-		switch key[0] {
-		case '\r', '\n', ctrlD:
-			return string(line), nil
-		case ctrlC:
-			return "", context.Canceled
-		case ctrlU:
-			line = line[:0]
-		case ctrlW:
-			line = line[:strings.LastIndexByte(strings.TrimRight(string(line), " "), ' ')+1]
-		case backspace, del:
-			_, size := utf8.DecodeLastRune(line)
-			line = line[:len(line)-size]
-		default:
-			line = append(line, key[0])
-		}
+const ctrlC, ctrlD = 0x03, 0x04
+
+// Read returns a single key, so that what is typed ahead is left for the next prompt.
+func (k hiddenKeys) Read(key []byte) (int, error) {
+	if n, err := k.keyboard.Read(key[:1]); n == 0 {
+		return 0, err
 	}
-	return string(line), nil
+
+	// The editor would take Ctrl-C for the end of the input, and would silently drop a tab.
+	switch key[0] {
+	case ctrlC:
+		return 0, context.Canceled
+	case '\t':
+		return 0, errors.New("a tab cannot be typed here: give the value in a file (KEY=@FILE)")
+	case ctrlD:
+		key[0] = '\r'
+	}
+	return 1, nil
 }
