@@ -26,13 +26,16 @@ func Create(path string, text []byte) error {
 	})
 }
 
-// Replace writes a file that only the caller can read, whether or not it exists. It follows a symbolic link.
+// Write writes a file that only the caller can read, in the place of whatever has its name, even of a symbolic link.
+func Write(path string, text []byte) error { return write(path, text, nil, os.Rename) }
+
+// Replace is like Write, but follows a symbolic link.
 func Replace(path string, text []byte) error {
 	// If the path cannot be resolved, as when the file does not exist yet, it is used as it is.
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
-	return write(path, text, nil, os.Rename)
+	return Write(path, text)
 }
 
 // Update replaces the content of an existing file, and keeps its mode and who can use it: a node can still read what root has changed.
@@ -62,7 +65,7 @@ func Put(path string, text []byte) error {
 	}
 
 	if os.Geteuid() != 0 {
-		return write(path, text, nil, os.Rename)
+		return Write(path, text)
 	}
 	return write(path, text, private{dir}, os.Rename)
 }

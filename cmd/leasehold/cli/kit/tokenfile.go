@@ -42,23 +42,5 @@ func StoreToken(token string) error {
 	if err != nil {
 		return err
 	}
-	return writeFile(name, []byte(token))
-}
-
-// writeFile replaces a file atomically, with mode 0600.
-func writeFile(name string, content []byte) error {
-	// CreateTemp gives the file that mode.
-	temporary, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*")
-	if err != nil {
-		return err
-	}
-
-	// This cleans up after an error. After the rename it fails, which does no harm.
-	defer os.Remove(temporary.Name())
-
-	_, err = temporary.Write(content)
-	if err = errors.Join(err, temporary.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temporary.Name(), name)
+	return textfile.Write(name, []byte(token))
 }
