@@ -248,12 +248,11 @@ func TestS25_ARequestThatMayHaveArrivedIsNotSentAgain(t *testing.T) {
 			{"GET", "db/creds/r", ""}, {"POST", "db/creds/r", "idempotency-key"}, {"DELETE", "sys/mounts/x", ""},
 		} {
 			var mu sync.Mutex
-			seen, warm := 0, true
+			seen := 0
 			handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				mu.Lock()
 				defer mu.Unlock()
-				if warm { // leaves an idle connection that is used again
-					warm = false
+				if strings.HasSuffix(r.URL.Path, "/warm") {
 					return
 				}
 				seen++
@@ -265,7 +264,9 @@ func TestS25_ARequestThatMayHaveArrivedIsNotSentAgain(t *testing.T) {
 			go server.Serve(l)
 			p.follower.change(func(n *node) { n.leader, n.peers = "n3", map[string]string{"n3": l.Addr().String()} })
 
-			want(t, "warm up", p.via(c.method, c.path, "root", ""), 200)
+			// These leave an idle connection of each kind, which is used again.
+			want(t, "warm up", p.via("POST", "locks/warm", "root", ""), 200)
+			want(t, "warm up", p.via("GET", "db/creds/warm", "root", ""), 200)
 
 			a := p.via(c.method, c.path, "root", "", func(r *http.Request) {
 				if c.key != "" {
