@@ -3,10 +3,12 @@ package httpapi_test
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
 // raiseToDurationForms raises the cluster's level to the one from which a stored duration may have any form.
@@ -28,5 +30,29 @@ func TestT30_ANewFormOfDurationInAnAuditDeviceWaitsForItsLevel(t *testing.T) {
 
 		r.raiseToDurationForms()
 		want(t, "at the level", r.root("PUT", "sys/audit/s", device), 204)
+	})
+}
+
+// A member that cannot parse a stored policy denies everything to the tokens that have it.
+func TestT30_ANewFormOfDurationInAPolicyWaitsForItsLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWith(t, lessortest.Options{FeatureLevel: feature.DurationForms - 1})
+		limit := func(ttl string) string {
+			return policyBody(`path "sys/mounts" {` + "\n" + `capabilities = ["read"]` + "\nmax_wrapping_ttl = " + ttl + "\n}")
+		}
+		for _, ttl := range []string{`86400`, `"86400"`, `"24h"`} {
+			want(t, ttl, r.root("PUT", "sys/policies/acl/courier", limit(ttl)), 204)
+		}
+		for _, ttl := range []string{`"1d"`, `"0.5d12h"`, `86400.0`} {
+			says(t, ttl, r.root("PUT", "sys/policies/acl/courier", limit(ttl)), 503, "feature level 16")
+		}
+
+		r.raiseToDurationForms()
+		want(t, "a day", r.root("PUT", "sys/policies/acl/courier", limit(`"1d"`)), 204)
+
+		token := r.NewToken(r.Root(), tokens.Request{Policies: []string{"courier"}, TTL: time.Hour}).Bearer
+		for ttl, status := range map[string]int{"24h": 200, "24h1s": 403} {
+			want(t, "wrapping for "+ttl, r.call("GET", "sys/mounts", token, "", header("X-Vault-Wrap-TTL", ttl)), status)
+		}
 	})
 }

@@ -155,6 +155,11 @@ func (h *policyHandlers) writePolicy(c route.Call) (route.Response, error) {
 	if err := refuseVisibleFlaw(c, review.flaws); err != nil {
 		return route.Response{}, err
 	}
+	if !review.basicDurations {
+		if err := h.policies.AwaitDurationForms(c.Context()); err != nil {
+			return route.Response{}, err
+		}
+	}
 
 	if review.templated || allow != (policy.Allow{}) {
 		err = h.policies.PutTemplated(c.Context(), c.Namespace().ID, c.Captured(), text, allow)
@@ -177,6 +182,8 @@ type policyReview struct {
 	flaws     []policy.Flaw // those that the mounts show
 	warnings  []string      // for the body of the response
 	advice    []string      // for its headers
+
+	basicDurations bool // older members can read its durations
 }
 
 // review parses a policy that is to be written. That counts as a compilation, so all that needs the parsed form is done here, and none of
@@ -201,6 +208,8 @@ func (h *policyHandlers) review(c route.Call, text string) (policyReview, error)
 		flaws:     parsed.FlawsAt(placesIn(h.state, h.engines, c.Namespace().ID)),
 		warnings:  slices.Concat(parsed.Warnings, h.unknownMounts(c, parsed)),
 		advice:    h.adviceOnRules(c, may, parsed),
+
+		basicDurations: parsed.HasBasicDurations(),
 	}, nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/duration"
 )
 
 // ruleKeys are the valid arguments of a path.
@@ -39,9 +41,9 @@ func (r *Rule) set(it item) error {
 	case "required_parameters":
 		r.Required, err = it.value.parameterNames(it.key)
 	case "min_wrapping_ttl":
-		r.MinWrap, err = it.value.duration(it.key)
+		r.MinWrap, err = r.parseDuration(it)
 	case "max_wrapping_ttl":
-		r.MaxWrap, err = it.value.duration(it.key)
+		r.MaxWrap, err = r.parseDuration(it)
 	case "comment":
 		_, err = it.value.text()
 	default:
@@ -176,33 +178,22 @@ func (v value) stringOrNumber() (text string, ok bool) {
 	}
 }
 
-// duration parses "90s", "1h30m", or seconds as a number or a string.
-func (v value) duration(key string) (time.Duration, error) {
-	text, ok := v.stringOrNumber()
+// parseDuration parses the argument of a rule that is a duration, as a number or a string.
+func (r *Rule) parseDuration(it item) (time.Duration, error) {
+	text, ok := it.value.stringOrNumber()
 	if !ok {
-		return 0, fmt.Errorf("%s: expected a duration, not %s, on line %d", key, v.describe(), v.line)
+		return 0, fmt.Errorf("%s: expected a duration, not %s, on line %d", it.key, it.value.describe(), it.value.line)
 	}
 
-	duration, err := parseDuration(text)
-	if err != nil || duration < 0 {
-		return 0, fmt.Errorf("%s: invalid duration %q on line %d: write seconds, or as in 90s, 15m, 24h", key, shorten(text), v.line)
-	}
-	return duration, nil
-}
-
-// parseDuration is time.ParseDuration, except that it takes an integer for a number of seconds.
-func parseDuration(text string) (time.Duration, error) {
-	seconds, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		return time.ParseDuration(text)
+	d, err := duration.Parse(text)
+	if err != nil || d < 0 {
+		return 0, fmt.Errorf("%s: invalid duration %q on line %d: write seconds, or as in 90s, 15m, 24h", it.key, shorten(text), it.value.line)
 	}
 
-	duration := time.Duration(seconds) * time.Second
-	overflowed := int64(duration/time.Second) != seconds
-	if overflowed {
-		return 0, strconv.ErrRange
+	if !duration.IsBasic(text) {
+		r.extendedDuration = true
 	}
-	return duration, nil
+	return d, nil
 }
 
 // parameters parses { "name" = [values] }.

@@ -31,7 +31,8 @@ type Rule struct {
 	Denied   map[string][]any
 	Required []string
 
-	template *template // nil if Path has none
+	template         *template // nil if Path has none
+	extendedDuration bool      // MinWrap or MaxWrap was written in a form for which duration.IsBasic is false
 }
 
 // Parse parses a policy in HCL or JSON. The error names the problem, and usually the line. The API prefixes the error with "failed to parse
@@ -49,6 +50,11 @@ func Parse(name, text string) (*Policy, error) {
 		}
 	}
 	return p, nil
+}
+
+// HasBasicDurations reports whether all durations of the policy have a form that members below feature.DurationForms can read.
+func (p *Policy) HasBasicDurations() bool {
+	return !slices.ContainsFunc(p.Rules, func(r Rule) bool { return r.extendedDuration })
 }
 
 // addItem applies one item of the top level of a policy.

@@ -53,7 +53,7 @@ var allowedImports = map[string][]string{
 	"internal/backup":        {"internal/seal", "client"},
 	"internal/backup/bucket": {"internal/backup", "internal/awsconfig", "internal/dial"},
 	"internal/backup/upload": {"internal/backup", "internal/snapshot", "internal/seal", "internal/lease", "internal/dial", "fsm"},
-	"internal/keysource":     {"internal/seal", "internal/awsconfig", "internal/dial", "internal/textfile", "internal/lease/charset"},
+	"internal/keysource":     {"internal/seal", "internal/awsconfig", "internal/dial", "internal/textfile"},
 	"internal/keystore":      {"internal/keysource", "internal/seal", "internal/lease", "internal/dial", "internal/textfile"},
 	"internal/cert":          {"internal/textfile"},
 	"internal/cert/certtest": {"internal/cert"},
@@ -65,6 +65,7 @@ var allowedImports = map[string][]string{
 	"internal/dial":           {},
 	"internal/dial/dialtest":  {"internal/dial", "internal/simnet"},
 	"internal/durable":        {},
+	"internal/duration":       {},
 	"internal/fair":           {},
 	"internal/feature":        {},
 	"internal/health":         {},
@@ -86,7 +87,7 @@ var allowedImports = map[string][]string{
 	"internal/testsize":       {},
 	"internal/textfile":       {"internal/lease/charset"},
 
-	"client": {"internal/attended", "internal/textfile"},
+	"client": {"internal/attended", "internal/textfile/rawfile"},
 
 	"fsm":            {"internal/lease", "internal/policy", "internal/seal", "fsm"},
 	"fsm/command":    {},
@@ -223,8 +224,8 @@ var sqlDialectImports = []string{"backend/engine/database/dialect", "backend/eng
 
 // importedByAll are leaf packages that every package may import.
 var importedByAll = []string{
-	"internal/backoff", "internal/durable", "internal/fair", "internal/feature", "internal/mountname", "internal/sleep",
-	"internal/suggest",
+	"internal/backoff", "internal/durable", "internal/duration", "internal/fair", "internal/feature", "internal/mountname",
+	"internal/sleep", "internal/suggest",
 }
 
 // commandImports returns what every group of commands may import, and more. No group imports another.
@@ -342,7 +343,9 @@ var restricted = []struct {
 	{"golang.org/x/crypto", []string{"backend/auth/userpass", "cmd/leasehold"}},
 	{"github.com/KimMachineGun/automemlimit", []string{"cmd/leasehold"}},
 	{"github.com/go-jose/go-jose", []string{"backend/auth/jwt", "backend/auth/kubernetes"}},
-	{"github.com/ryanuber/go-glob", []string{"backend/auth/jwt"}},
+	{"github.com/ryanuber/go-glob", []string{"backend/auth/jwt", "backend/engine/database", "lessor/tokens", "cmd/leasehold/importer"}},
+	{"github.com/hbollon/go-edlib", []string{"internal/lease/spelling"}},
+	{"github.com/dustin/go-humanize", []string{"internal/config", "cmd/leasehold/cli/kit"}},
 	{"github.com/robfig/cron", []string{"backend/rotation"}},
 	{"filippo.io/edwards25519", []string{"backend/engine/database/mysql"}},
 	{"github.com/hashicorp/golang-lru", []string{"backend/engine/database/dialect"}},
@@ -376,7 +379,7 @@ func TestLibrariesStayWhereTheyBelong(t *testing.T) {
 
 // standardOnly are the packages that may import nothing but the standard library.
 var standardOnly = []string{
-	"internal/lease", "client", "internal/seal", "internal/audit", "internal/lease/charset", "internal/lease/spelling",
+	"internal/lease", "client", "internal/seal", "internal/audit", "internal/duration", "internal/textfile/rawfile",
 	"internal/textfile", "internal/dial", "internal/simnet", "internal/backoff", "internal/feature", "internal/sleep",
 }
 

@@ -103,8 +103,9 @@ func readTime(to *time.Duration, name, value string) error {
 		return badOption(name, value, fmt.Sprintf("give a time from %v to %v, such as 15m", MinLockout, MaxLockout))
 	}
 
-	// An option is stored as it was written, and release 0.9.0 refuses days together with other units when it reads one.
-	if _, rest, _ := strings.Cut(value, "d"); rest != "" {
+	// An option is stored as it was written, and release 0.9.0 reads days in it only if they are whole and stand alone.
+	wholeDays := strings.TrimLeft(value, "+0123456789") == "d"
+	if strings.Contains(value, "d") && !wholeDays {
 		return badOption(name, value, fmt.Sprintf("write it without days, as %v", d))
 	}
 
