@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/fair"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -27,7 +28,7 @@ func newPlanner(t *testing.T, mounts ...*command.EnableMount) *planner {
 	p := &planner{rig: &rig{t: t, state: fsm.New(), backend: fake.New()}, now: t0}
 	p.do(&command.Init{ClusterId: "c", TokenMount: mount("token", "auth/token/", "token"), Root: fsm.TokenRecord(
 		&lease.Token{Hash: root, Accessor: "acc", LeaseID: "auth/token/root/h", Path: "auth/token/root", Policies: []string{"root"}})},
-		&command.Epoch{Term: 1}, &command.SetFeatureLevel{Level: lowestLevel})
+		&command.Epoch{Term: 1}, &command.SetFeatureLevel{Level: feature.Floor})
 	for _, m := range mounts {
 		p.do(m)
 	}

@@ -20,12 +20,10 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/testseed"
 )
-
-// lowestLevel is the lowest feature level at which a leader runs its duties. Tests begin there, and raise it if they need to.
-const lowestLevel = 15
 
 // rig consists of a state, a log in front of it and a backend behind it. It uses the time of the synctest bubble.
 type rig struct {
@@ -62,7 +60,7 @@ func bubble(t *testing.T, fn func(r *rig)) {
 		r := &rig{t: t, state: fsm.New(), backend: fake.New(), term: 1, rng: rand.New(rand.NewPCG(testseed.Get(t), 0))}
 		r.must(&command.Init{ClusterId: "c", TokenMount: mount("token", "auth/token/", "token"), Root: fsm.TokenRecord(
 			&lease.Token{Hash: root, Accessor: "acc", LeaseID: "auth/token/root/h", Path: "auth/token/root", Policies: []string{"root"}})},
-			&command.Epoch{Term: 1}, &command.SetFeatureLevel{Level: lowestLevel},
+			&command.Epoch{Term: 1}, &command.SetFeatureLevel{Level: feature.Floor},
 			mount("a", "a/", "fake"), mount("b", "b/", "fake"), mount("locks", "locks/", "lease"))
 		fn(r)
 	})

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/test/sim/target"
 	"github.com/leasehold/leasehold/test/sim/target/sql"
@@ -280,23 +279,6 @@ func TestANewAddressGetsACheckAlthoughTheConnectionIsSilent(t *testing.T) {
 		m.write("config/main", lagging.Connection())
 		m.passWithoutWrites(aCheck)
 		m.wantProblem(runFix)
-	})
-}
-
-func TestNothingIsStoredBelowTheFeatureLevelOfChecks(t *testing.T) {
-	eachFlavour(t, func(t *testing.T, s *simulated) {
-		m := newWatchedAt(t, s, feature.LostChanges-1)
-		m.createStatic()
-		m.write("static-roles/static", map[string]any{"paused": true})
-		s.model.SetPassword(static.Name, "set-by-its-owner")
-		m.restart()
-		m.pass(2 * time.Minute)
-		m.reconcile(true)
-
-		must(t, m.Periodic.Failing())
-		if keys, err := m.Barrier.Store(m.mount.mount.ID).List("looks/"); err != nil || len(keys) > 0 {
-			t.Errorf("got the keys %q and %v below looks/, want none", keys, err)
-		}
 	})
 }
 

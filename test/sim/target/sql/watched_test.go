@@ -34,11 +34,8 @@ type watched struct {
 	stepDown func()
 }
 
-func newWatched(t *testing.T, s *simulated) *watched { return newWatchedAt(t, s, 0) }
-
-// newWatchedAt is newWatched at a feature level; 0 is the current one.
-func newWatchedAt(t *testing.T, s *simulated, level uint32) *watched {
-	w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{database.New(database.Options{})}, FeatureLevel: level})
+func newWatched(t *testing.T, s *simulated) *watched {
+	w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{database.New(database.Options{})}})
 	m := &watched{mount: &mount{w, t, w.Enable("sql", "database", lease.MountConfig{})}, s: s, stepDown: func() {}}
 	t.Cleanup(func() { m.stepDown() })
 	m.newLeader()
