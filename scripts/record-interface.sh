@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Records the interface of the last release in scripts/upgrade-from: package client, routes, commands, settings, metrics, and the
-# fields of log commands and of what engines store. The tests compare every later build with this record. Run it after adding a release
-# to that file.
+# Records the interface of the last release, which scripts/upgrade-from names: package client, routes, commands, settings,
+# metrics, and the fields of log commands and of what engines store. The tests compare every later build with this record. Run it after
+# a change to that file.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source scripts/goflags.sh
 export GOFLAGS=$test_flags
-commit=$(tail -n 1 scripts/upgrade-from)
+commit=$(<scripts/upgrade-from)
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 git archive "$commit" | tar -x -C "$source"

@@ -49,7 +49,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # the tests of upgrades build earlier releases
+          fetch-depth: 0 # the tests of upgrades build the last release
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:

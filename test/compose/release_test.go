@@ -3,21 +3,19 @@
 package compose
 
 import (
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
-// releaseWithoutKeyService is the last release whose image cannot create keys.
-const releaseWithoutKeyService = "4612208c044c3c44706ca399aee75ca58ca71719"
-
-// TestTheStackOfAnEarlierReleaseKeepsWorking starts a stack with that release's own scripts, and then updates the clone, and then
+// TestTheStackOfTheLastReleaseKeepsWorking starts a stack with that release's own scripts, and then updates the clone, and then
 // the image. There is no base image, so a build from the source would fail, as would a pull.
-func TestTheStackOfAnEarlierReleaseKeepsWorking(t *testing.T) {
+func TestTheStackOfTheLastReleaseKeepsWorking(t *testing.T) {
 	t.Parallel()
 	c := emptyClone(t)
-	c.run("bash", "-o", "pipefail", "-c", `git -C "$0" archive "$1" | tar -x`, root, releaseWithoutKeyService)
+	c.run("bash", "-o", "pipefail", "-c", `git -C "$0" archive "$1" | tar -x`, root, harness.LastRelease(t).Commit)
 	c.isolate()
 	c.write(".env", c.read(".env")+"GO_IMAGE="+repository+":missing\n")
 	c.removeStackAtEnd()
@@ -59,16 +57,5 @@ func TestTheStackOfAnEarlierReleaseKeepsWorking(t *testing.T) {
 	c.run("docker", "tag", c.image, c.image+"-earlier") // so that it is removed in the end
 	c.addBinary()
 	c.run("make", "-s", "image")
-
-	// The folder gains a .gitignore, and all other files must be as they were.
-	files := c.keyFiles()
-	added := regexp.MustCompile(`(?m)^\.compose/\.gitignore .*\n`).FindString(files)
-	if added == "" {
-		t.Errorf("got these files in .compose:\n%s\nwant a new .gitignore", files)
-	}
-	if strings.Replace(files, added, "", 1) != keys {
-		t.Errorf("got these files in .compose:\n%s\nwant besides the .gitignore\n%s", files, keys)
-	}
-	keys = files
 	upAndCheck(release.Product)
 }

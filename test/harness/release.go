@@ -10,14 +10,14 @@ import (
 	"testing"
 )
 
-// Release is a release from which clusters are upgraded.
+// Release is a release of Leasehold, which tests can build.
 type Release struct {
 	Commit string
 	root   string // the root directory of the repository
 }
 
-// Releases returns the releases whose commits are listed in scripts/upgrade-from, oldest first.
-func Releases(t *testing.T) (all []Release) {
+// LastRelease returns the release whose commit is in scripts/upgrade-from.
+func LastRelease(t *testing.T) Release {
 	t.Helper()
 	root, err := repositoryRoot()
 	if err != nil {
@@ -27,18 +27,19 @@ func Releases(t *testing.T) (all []Release) {
 	if err != nil {
 		t.Fatal(err)
 	}
-
-	for _, commit := range strings.Fields(string(text)) {
-		all = append(all, Release{commit, root})
-	}
-	return all
+	return Release{strings.TrimSpace(string(text)), root}
 }
 
-// LastRelease returns the newest of Releases.
-func LastRelease(t *testing.T) Release {
+// ReleaseAt returns the release at a commit of this clone, which may be abbreviated or named by a tag.
+func ReleaseAt(t *testing.T, commit string) Release {
 	t.Helper()
-	all := Releases(t)
-	return all[len(all)-1]
+	r := LastRelease(t)
+	hash, err := r.git("rev-parse", "--verify", commit+"^{commit}")
+	if err != nil {
+		t.Fatalf("this clone has no commit %s: %v", commit, err)
+	}
+	r.Commit = strings.TrimSpace(string(hash))
+	return r
 }
 
 // git runs git in the repository.
