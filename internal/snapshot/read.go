@@ -31,6 +31,8 @@ type Archive struct {
 	line    []byte // the manifest's line, exactly as the MAC covers it
 	version uint32 // the version of the data key that the archive names for its MAC
 	mac     []byte // the MAC that the archive carries
+
+	sealedSums []byte // takes the place of line and mac in the first format: see firstformat.go
 }
 
 // errTooLarge is returned by a read beyond its limit.
@@ -119,7 +121,9 @@ func read(r io.Reader, limit int64, fits func(size int64) error) (*Archive, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := a.parseManifest(manifest); err != nil {
+	if isSealedSums(manifest) {
+		a.deriveManifest(manifest, hexSum(meta), state)
+	} else if err := a.parseManifest(manifest); err != nil {
 		return nil, fmt.Errorf("%s: %w", manifestFile, err)
 	}
 
@@ -295,7 +299,13 @@ func (a *Archive) authenticate(keyring []byte, keys seal.StaticKeys) error {
 			"the snapshot was not made by the cluster that it names: its code is of data key %d, and %d was in use",
 			a.version, ring.Version())
 	}
-	if err := ring.CheckMAC(macUse, a.line, a.version, a.mac); err != nil {
+
+	if a.sealedSums != nil {
+		err = a.checkSealedSums(ring)
+	} else {
+		err = ring.CheckMAC(macUse, a.line, a.version, a.mac)
+	}
+	if err != nil {
 		return lease.Errorf(lease.Invalid, "the snapshot was not made by the cluster that it names, or was changed since: %v", err)
 	}
 	return nil

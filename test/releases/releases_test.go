@@ -15,9 +15,6 @@ import (
 // releasedLevels are the feature levels of all releases.
 var releasedLevels = []int{1, 2, 6, 9, 11, 12, 13, 14, 15}
 
-// firstLevel is that of the release that could save a backup but not restore it. No later one reads its format either.
-const firstLevel = 1
-
 func dirOf(level int) string { return filepath.Join("testdata", fmt.Sprintf("level-%02d", level)) }
 
 // TestT30_TheDataOfEveryReleaseOpens: this build answers about a release's data as the release did, and goes on working with it. (T30)
@@ -35,10 +32,6 @@ func TestT30_TheDataOfEveryReleaseOpens(t *testing.T) {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 			r := load(t, dirOf(level))
 			for _, way := range ways {
-				if level == firstLevel && way.name == "the backup" {
-					continue
-				}
-
 				t.Run(way.name, func(t *testing.T) {
 					t.Chdir(t.TempDir())
 					synctest.Test(t, func(t *testing.T) {
