@@ -202,8 +202,7 @@ func addCommands(root *cobra.Command, options Options, conn *kit.Connection, out
 		importcmd.Command(conn, out, options.ImportAPI),
 		pathcmd.PathHelpCommand(conn, out))
 
-	// The old spelling "auth TOKEN" needs a login command of its own, which is not in the tree.
-	admin := admincmd.Options{Login: login.Command(conn, out, auth), Audit: options.Audit, CheckPolicy: options.CheckPolicy}
+	admin := admincmd.Options{Audit: options.Audit, CheckPolicy: options.CheckPolicy}
 	add("other", admincmd.Commands(conn, out, in, confirm, admin)...)
 	add("other", shellcmd.Commands(out, options.build())...)
 	add("other", options.Commands...)
@@ -211,11 +210,8 @@ func addCommands(root *cobra.Command, options Options, conn *kit.Connection, out
 		add("other", options.Connected(conn)...)
 	}
 
-	// These are the hidden commands of early Vault versions, which belong to no group of the help.
-	root.AddCommand(leasecmd.OldCommands(conn, out, confirm)...)
-	root.AddCommand(tokencmd.OldCommands(conn, out)...)
-	root.AddCommand(operatorcmd.OldCommands(conn, out, in, rep)...)
-	root.AddCommand(admincmd.OldCommands(conn, out, in, confirm)...)
+	// These are hidden, and so belong to no group of the help.
+	root.AddCommand(leasecmd.ShortCommands(conn, out, confirm)...)
 }
 
 // helpOnCommands makes "help WORDS..." refuse words that are not a command.

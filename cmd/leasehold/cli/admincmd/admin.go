@@ -10,8 +10,6 @@ import (
 
 // Options has what some of the commands need besides the parts of package kit.
 type Options struct {
-	// Login is a "login" command for the old spelling "auth TOKEN". It must not be in the tree of commands.
-	Login *cobra.Command
 	// Audit are further commands of the group "audit".
 	Audit []*cobra.Command
 	// CheckPolicy returns warnings about a policy's text, or an error if the text is not a valid policy.
@@ -22,7 +20,7 @@ type Options struct {
 func Commands(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc, options Options) []*cobra.Command {
 	return []*cobra.Command{
 		secretsCommand(conn, out, confirm),
-		oldAuth(conn, out, options.Login, authCommand(conn, out, confirm)),
+		authCommand(conn, out, confirm),
 		databaseCommand(conn, out),
 		policyCommand(conn, out, in, options.CheckPolicy),
 		auditCommand(conn, out, in, options.Audit),

@@ -34,8 +34,7 @@ func Command(
   leasehold operator step-down`,
 		operatorInitCommand(conn, out, rep), generateRootCommand(conn, out, machine),
 		operatorMembersCommand(conn, out), clockCommand(conn, out, confirm, machine), stepDownCommand(conn, out),
-		sealCommand(conn, out), unsealCommand(conn, out, in), keyStatusCommand(conn, out), diagnoseCommand(conn, out, rep),
-		gossipCommand(conn, out, in), sealKeyCommand(conn, out, machine), raft)
+		diagnoseCommand(conn, out, rep), gossipCommand(conn, out, in), sealKeyCommand(conn, out, machine), raft)
 }
 
 // keyFlags are Vault's flags for unseal and recovery keys, which Leasehold does not have.

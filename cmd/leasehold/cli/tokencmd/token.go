@@ -1,4 +1,4 @@
-// Package tokencmd has the commands below "token", their spellings in early Vault versions, and "print token".
+// Package tokencmd has the commands below "token", and "print token".
 package tokencmd
 
 import (
