@@ -147,7 +147,7 @@ func (c *Client) sendBatch(ctx context.Context, items []BatchItem) ([]BatchResul
 	return resp.Data.Results, nil
 }
 
-// refusesBatches reports whether the server does not know batches, or denies them. An older server denies the unknown path to a token
+// refusesBatches reports whether the server does not know batches, or denies them. Vault and OpenBao deny the unknown path to a token
 // without a policy for it.
 func refusesBatches(err error) bool {
 	code := CodeOf(err)

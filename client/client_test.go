@@ -30,8 +30,7 @@ func newClient(t *testing.T, config client.Config) *client.Client {
 	return c
 }
 
-// requestLine formats a request in one line for comparison.
-// An older node would list the leases of all users.
+// Such a node lists the leases of all users.
 func TestAUsernameThatANodeIgnoresIsAnError(t *testing.T) {
 	c := newClient(t, client.Config{Transport: wire(responding(200, `{"data":{"leases":[{"id":"db/creds/app/other"}]}}`))})
 
@@ -44,6 +43,7 @@ func TestAUsernameThatANodeIgnoresIsAnError(t *testing.T) {
 	}
 }
 
+// requestLine formats a request in one line for comparison.
 func requestLine(r *http.Request) string {
 	body, _ := io.ReadAll(r.Body)
 	return strings.TrimSpace(r.Method + " " + r.URL.RequestURI() + " " + string(body))

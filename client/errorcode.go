@@ -3,8 +3,8 @@ package client
 // ErrorCodeHeader is the response header with the ErrorCode of an error.
 const ErrorCodeHeader = "X-Leasehold-Error-Code"
 
-// ErrorCode identifies one specific error, whatever its message says; a Code only gives its class. Most errors have none, and Vault,
-// OpenBao and older nodes send none at all. Later versions may add codes.
+// ErrorCode identifies one specific error, whatever its message says; a Code only gives its class. Most errors have none, and Vault and
+// OpenBao send none at all. Later versions may add codes.
 type ErrorCode string
 
 // The error codes. docs/reference/errors.md says what each means.
@@ -51,7 +51,7 @@ const (
 // SubcodeHeader is the response header with the Subcode of an error.
 const SubcodeHeader = "X-Leasehold-Error-Subcode"
 
-// Subcode identifies a special case of an ErrorCode. Older nodes send none, so its absence does not rule that case out.
+// Subcode identifies a special case of an ErrorCode. A later version may add one, so its absence does not rule that case out.
 type Subcode string
 
 // The subcodes.

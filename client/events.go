@@ -265,7 +265,7 @@ func (c *Client) history(ctx context.Context, query url.Values, username string,
 		query.Set("limit", fmt.Sprint(page.Limit))
 	}
 
-	// A node that can search by username repeats it in its response. An older one returns the leases of all users.
+	// A node that has searched by the username repeats it, as in SearchLeases.
 	found, err := readInScope[HistoryPage](ctx, c, "sys/leases/history", query)
 	if err == nil && username != "" && found.WrapInfo == nil && found.Data.Username == "" {
 		return nil, ErrUsernameIgnored

@@ -21,7 +21,6 @@ type Offer struct {
 	ClientURL   string `json:"client_url,omitempty"` // where a database user logs in; it does not contain the account
 	Revocable   bool   `json:"revocable"`            // whether the token may revoke the lease
 
-	// Nodes before 0.8.0 leave the fields below out.
 	TTL       int64  `json:"ttl,omitempty"`        // seconds until such a lease ends, unless it or its token is renewed
 	LimitedBy string `json:"limited_by,omitempty"` // what decides MaxTTL: LimitRole, LimitMount or LimitToken
 
@@ -34,7 +33,7 @@ type Offers struct {
 	More        bool    `json:"more,omitempty"`
 
 	// MissingRules are the paths on which the token needs a rule to look up, renew or revoke the lease, as its policies must name them.
-	// They are only given when one path was asked for, and not by nodes before 0.8.0.
+	// They are only given when one path was asked for.
 	MissingRules []string `json:"missing_rules,omitempty"`
 
 	Scope

@@ -15,11 +15,6 @@ type Scope struct {
 	NamespacesLeftOut bool `json:"namespaces_left_out,omitempty"`
 }
 
-// scoped is a result that embeds a Scope.
-type scoped interface{ coversChildren() bool }
-
-func (s Scope) coversChildren() bool { return s.ChildNamespaces }
-
 const (
 	// ChildNamespacesHeader is the response header with Scope.ChildNamespaces, for formats that have no place for it.
 	ChildNamespacesHeader = "X-Leasehold-Child-Namespaces"
@@ -33,8 +28,8 @@ const (
 var ErrNodeTooOld = errors.New("the node has ignored a parameter, because its release is older than 0.10.0: ask a newer one")
 
 // WithChildNamespaces returns a copy of c whose searches, statistics, lists of the history, and offers also cover the namespaces below its
-// own, as far as the token may make the same call there. An older node fails them with ErrNodeTooOld. All other calls, revocations among
-// them, stay in one namespace. Both Clients share their connections.
+// own, as far as the token may make the same call there. All other calls, revocations among them, stay in one namespace. Both Clients
+// share their connections.
 func (c *Client) WithChildNamespaces() *Client {
 	other := *c
 	other.children = true
@@ -48,13 +43,8 @@ func (c *Client) askForScope(query url.Values) {
 	}
 }
 
-// readInScope makes a read that WithChildNamespaces applies to, and checks that the node has understood that.
-func readInScope[T scoped](ctx context.Context, c *Client, path string, query url.Values) (*Envelope[T], error) {
+// readInScope makes a read that WithChildNamespaces applies to.
+func readInScope[T any](ctx context.Context, c *Client, path string, query url.Values) (*Envelope[T], error) {
 	c.askForScope(query)
-
-	found, err := call[T](ctx, c, request{method: http.MethodGet, path: path, query: query})
-	if err == nil && c.children && found.WrapInfo == nil && !found.Data.coversChildren() {
-		return nil, ErrNodeTooOld
-	}
-	return found, err
+	return call[T](ctx, c, request{method: http.MethodGet, path: path, query: query})
 }

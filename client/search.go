@@ -21,7 +21,7 @@ import (
 func (c *Client) SearchLeases(ctx context.Context, which Search, how SearchOptions) (*Envelope[FoundLeases], error) {
 	page, err := readInScope[FoundLeases](ctx, c, "sys/leases/search", which.query(how))
 
-	// A node that has searched by the username repeats it in its response. An older one returns the leases of all users.
+	// A node that has searched by the username repeats it. A caller might otherwise revoke the leases of all users for those of one.
 	if err == nil && how.Username != "" && page.WrapInfo == nil && page.Data.Username == "" {
 		return nil, ErrUsernameIgnored
 	}
@@ -54,8 +54,8 @@ func (c *Client) AllLeases(ctx context.Context, which Search, how SearchOptions)
 	}
 }
 
-// SearchTable is SearchLeases for a spreadsheet, with the columns of how.Fields. It costs the node and its audit log much less. It needs a
-// node from 0.9.0 on, and is never wrapped.
+// SearchTable is SearchLeases for a spreadsheet, with the columns of how.Fields. It costs the node and its audit log much less. It is never
+// wrapped.
 func (c *Client) SearchTable(ctx context.Context, which Search, how SearchOptions) (*LeaseTable, error) {
 	query := which.query(how)
 	query.Set("format", "csv")
@@ -66,8 +66,8 @@ func (c *Client) SearchTable(ctx context.Context, which Search, how SearchOption
 		return nil, err
 	}
 
-	// An older node could not confirm a username in this format.
-	if resp.header.Get(ChildNamespacesHeader) != strconv.FormatBool(c.children) {
+	// A table cannot repeat the username. Every node that sends this header searches by it.
+	if how.Username != "" && resp.header.Get(ChildNamespacesHeader) == "" {
 		return nil, ErrNodeTooOld
 	}
 

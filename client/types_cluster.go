@@ -156,7 +156,7 @@ type SealStatus struct {
 
 	Version string `json:"version"` // the version of Vault's API that the node supports
 
-	// LeaseholdVersion is the node's own version; "" from an older node, which returns it as Version.
+	// LeaseholdVersion is the node's own version; "" from Vault and OpenBao, which return theirs as Version.
 	LeaseholdVersion string `json:"leasehold_version"`
 
 	BuildDate   string `json:"build_date"`
@@ -182,7 +182,7 @@ type Leader struct {
 	Hold  *Hold `json:"hold,omitempty"`  // set while nothing is destroyed after a restore or a recovery
 	Drill bool  `json:"drill,omitempty"` // the cluster is a copy that never calls a target
 
-	Health *NodeHealth `json:"health,omitempty"` // the condition of the node that answers; nil from earlier releases
+	Health *NodeHealth `json:"health,omitempty"` // the condition of the node that answers; nil from Vault and OpenBao
 }
 
 // Health is the response of sys/health, without an envelope.
@@ -206,7 +206,7 @@ type Health struct {
 	// StorageID is the same on all members of a cluster. Unlike ClusterID, it does not change when a snapshot is restored.
 	StorageID string `json:"storage_id,omitempty"`
 
-	Health *NodeHealth `json:"health,omitempty"` // the condition of the node that answers; nil from earlier releases
+	Health *NodeHealth `json:"health,omitempty"` // the condition of the node that answers; nil from Vault and OpenBao
 }
 
 // RaftConfiguration lists the members of the cluster.
@@ -270,7 +270,7 @@ type ConnectionTest struct {
 	Untested int                 `json:"untested"` // the number of connections that there was no time to test
 	Failing  []FailingConnection `json:"failing"`
 
-	// UntestedPaths names the Untested ones, each with its namespace in front. Servers before 0.8.0 only count them.
+	// UntestedPaths names the Untested ones, each with its namespace in front.
 	UntestedPaths []string `json:"untested_paths,omitempty"`
 }
 

@@ -34,7 +34,7 @@ type Reconciliation struct {
 	Kept      []string `json:"kept,omitempty"`
 	KeptCount int      `json:"kept_count,omitempty"`
 
-	// Differences are changes that an SQL database may have lost. Servers before 0.7.0 do not look for them.
+	// Differences are changes that an SQL database may have lost.
 	Differences     []Difference `json:"differences"`
 	DifferenceCount int          `json:"difference_count"`
 	Fixed           int          `json:"fixed"` // how many of those were fixed, with Fix

@@ -39,7 +39,7 @@ type HANode struct {
 	LogTimeOffsetMillis int64 `json:"log_time_offset_ms"` // log time, which decides when leases expire, minus its wall clock
 	StateDiffers        bool  `json:"state_differs"`      // at the last comparison, its state differed from that of the other members
 
-	Health *NodeHealth `json:"health,omitempty"` // its condition; nil if it did not answer, or the leader is of an earlier release
+	Health *NodeHealth `json:"health,omitempty"` // its condition; nil if it did not answer
 }
 
 // AutopilotConfig has the leader's settings for managing the members. Durations are in Go's form. docs/operate/members.md explains the

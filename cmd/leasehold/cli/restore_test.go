@@ -27,7 +27,7 @@ func TestARestoreSaysDoneNotDoneOrHowToFindOut(t *testing.T) {
 		{name: "refused", status: 400, body: `{"errors":["no"]}`, want: notDone},
 		{name: "no leader", status: 503, body: `{"errors":["no leader"]}`, want: notDone},
 		{name: "the leader was lost", status: 504, body: `{"errors":["look first"]}`, want: unknown},
-		{name: "an earlier release without an audit device", status: 500, body: `{"errors":["internal error"]}`, want: unknown},
+		{name: "an internal error", status: 500, body: `{"errors":["internal error"]}`, want: unknown},
 		{name: "a proxy gave up", status: 503, body: "<html>", want: unknown},
 		{name: "interrupted at the end", want: unknown},
 		{name: "interrupted halfway", early: true, want: notDone},

@@ -46,10 +46,6 @@ func (n *newNode) runningSettings() map[string]string {
 			}
 		}
 	}
-
-	if len(running) == 0 {
-		warnf(n.cmd, "the members run a release that does not report its settings: those in %s must be current", n.dir)
-	}
 	return running
 }
 

@@ -44,7 +44,7 @@ func askedWrongly(err error) bool {
 type liveMember struct {
 	member
 	api      string            // its api_addr
-	settings map[string]string // nil if it did not respond, or runs an earlier release
+	settings map[string]string // nil if it did not respond
 	client.NodeCertificates
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
-// A member of an earlier release reports no names, so they are read from the certificate that it serves.
+// A member that the leader cannot reach reports no names, so they are read from the certificate that it serves.
 func TestTheNamesOfAMemberAreTakenOnlyFromACertificateOfAKnownCA(t *testing.T) {
 	pki := certtest.New(t)
 	pki.Write("n1", cert.Request{Node: "n1", Names: []string{"balancer"}})

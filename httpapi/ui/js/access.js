@@ -57,8 +57,7 @@ export async function widestSearch(signal) {
   return may(searchPath, "read", "sudo") ? home : here;
 }
 
-// listedNamespaces returns those below a namespace that the token may see. It returns null if a policy denies the list, or if the node
-// runs an earlier version.
+// listedNamespaces returns those below a namespace that the token may see. It returns null if a policy denies the list.
 async function listedNamespaces(namespace, signal) {
   const query = { include_child_namespaces: true };
   const answer = await call("GET", "sys/internal/ui/namespaces", { query, namespace, accept: [403, 404], signal });

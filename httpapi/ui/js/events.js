@@ -2,21 +2,17 @@
 
 import { stream } from "./api.js";
 
-let missing = false; // this node runs an earlier version without events
-
 const shortest = 1000, longest = 15_000; // ms between attempts to connect
 
 // watch calls changed when something happened to leases that a query selects, and tell with the state of the stream: "live",
-// "lost" while it reconnects, or "none" if this node or token has no events. It returns a function that ends it. After a lost
+// "lost" while it reconnects, or "none" if the token has no events. It returns a function that ends it. After a lost
 // connection it goes on where it was.
 export function watch(query, changed, tell) {
-  if (missing) return () => {};
   const abort = new AbortController();
   const { signal } = abort;
   let last = "", pause = shortest;
   const follow = async () => {
     const response = await stream("sys/leases/events", { query, last, signal });
-    if (response.status === 404) missing = true;
     if (!response.ok) return response.status >= 500 || response.status === 429 || response.status === 412;
     tell("live");
     pause = shortest;

@@ -1,6 +1,6 @@
 // Export: the result of a search as the file that "lease search -all-namespaces -format=csv" writes. It is saved only once it is whole.
 
-import { call, Failure, warningOf } from "./api.js";
+import { call, warningOf } from "./api.js";
 import * as csv from "./csv.js";
 import { closeButton, open } from "./dialogs.js";
 import { h } from "./dom.js";
@@ -61,10 +61,6 @@ async function* pagesOfSearch(parameters, options) {
   // A page may be short or empty without being the last.
   do {
     const answer = await call("GET", "sys/leases/search", { ...options, query, raw: true });
-    if (answer.headers.get("X-Leasehold-Child-Namespaces") !== "true") {
-      throw new Failure(400, ["this node cannot cover the namespaces below, because it runs an earlier version"]);
-    }
-
     yield { lines: csv.linesOfTable(answer.body), warning: warningOf(answer) };
     query.after = answer.headers.get("X-Leasehold-Next");
   } while (query.after);

@@ -25,9 +25,7 @@ export async function* pages({ existed_at, ...criteria }, options) {
   const ask = (path, query) => data("GET", path, { ...options, query: { ...everywhere, ...query } });
 
   // The history is asked first, so that nothing is shown if it cannot answer. It also fixes a time such as -2h for all requests.
-  const first = await ask("sys/leases/history", { existed_at, limit: 1 });
-  const at = first?.existed_at;
-  if (!at) throw new Failure(400, ["this node cannot search the past, because it runs an earlier version"]);
+  const { existed_at: at } = await ask("sys/leases/history", { existed_at, limit: 1 });
 
   const seen = new Set();
   const pageOf = (leases, found) => {

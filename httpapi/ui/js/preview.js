@@ -1,6 +1,6 @@
 // What a revocation would end, before it happens.
 
-import { dataAndWarning, Failure } from "./api.js";
+import { dataAndWarning } from "./api.js";
 import { h } from "./dom.js";
 import { count, duration, parseTime, plural } from "./format.js";
 import { leaseID } from "./leasename.js";
@@ -9,23 +9,21 @@ import { icon, lacks, when } from "./parts.js";
 import * as who from "./who.js";
 import { targetError } from "./wording.js";
 
-const path = "sys/leases/preview"; // earlier versions do not know it, and revoke nothing instead
+const path = "sys/leases/preview";
 const mostGroups = 10; // of a kind, that the server sends
 const named = 5; // groups of a kind
 const examples = 3;
 
-// look returns what revoking the leases of a namespace that meet criteria would end: {found, reason, warning}. found is null if that
-// cannot be told, and reason says why. warning is the server's, if it has found nothing.
+// look returns what revoking the leases of a namespace that meet criteria would end: {found, reason, warning}. found is null if the token
+// may not ask, and reason says why. warning is the server's, if it has found nothing.
 export async function look(criteria, { namespace, signal }) {
   try {
     const { found, warning } = await dataAndWarning("POST", path, { body: criteria, namespace, signal });
-    if (found) return { found, reason: "", warning };
+    return { found, reason: "", warning };
   } catch (fault) {
-    if (!(fault instanceof Failure) || ![403, 404].includes(fault.status)) throw fault;
-    if (fault.status === 403) return { found: null, reason: lacks(path, "update", "sudo") };
+    if (fault.status !== 403) throw fault;
+    return { found: null, reason: lacks(path, "update", "sudo") };
   }
-
-  return { found: null, reason: "This node runs an earlier version, which cannot tell what exactly would end." };
 }
 
 // subjects says whose leases look has found in a namespace, which tokens of other names have them, and what they are for.
@@ -40,7 +38,7 @@ export function subjects(found, namespace) {
 const secretsFirst = (mounts) => [...mounts].sort((a, b) => a.key.startsWith("auth/") - b.key.startsWith("auth/"));
 
 // holders returns the groups of holders. Where all logins of a method have one name, their roles take its place.
-function holders({ owners, logins = [] }, namespace) {
+function holders({ owners, logins }, namespace) {
   return owners.flatMap((owner) => {
     const holder = who.holderOfGroup(owner);
     const hasNamesake = owners.some((other) => other !== owner && other.key === owner.key);

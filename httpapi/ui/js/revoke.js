@@ -16,16 +16,14 @@ export const searchPath = "sys/leases/revoke-search"; // takes at_most, and does
 
 const poll = 500; // ms between requests for a job's state
 const counted = 2 ** 19; // leases that the server counts to keep to at_most
-const upgrading = /feature level/; // what the server says of at_most while some members run an earlier version
 
 // A selection is what a dialog revokes:
 //
 //   title, where, shown   its words: the leases are "below" or "with" what is shown
 //   label, want           what has to be typed
 //   criteria              those of the preview
-//   count(self)           returns {found: {total, more, orphans}, warning}, for a node or a token without previews
+//   count(self)           returns {found: {total, more, orphans}, warning}, for a token without previews
 //   send(body, self)      begins the revocation. body has the criteria, with include_orphans and at_most where they apply
-//   hasOlderRoute         send works without a limit also while members of an earlier version cannot keep one
 //   afterwards            a sentence for the result, about what was not covered
 
 // prefix revokes all leases below a prefix, in the namespace that the page shows.
@@ -42,7 +40,6 @@ export function prefix(path) {
     criteria: { prefix: plain },
     count: ({ namespace }) => dataAndWarning("GET", "sys/leases/stats", { query: { prefix: `${plain}/`, limit: 1 }, namespace }),
     send,
-    hasOlderRoute: true,
   });
 }
 
@@ -71,7 +68,7 @@ function begin(selection, namespace) {
     ahead: null, // the result of lookAhead
     withOrphans: false, // the user's choice
     form: null,
-    retry: null, // after a refused attempt: {notice, shownBefore, whyUnlimited}
+    retry: null, // after a refused attempt: {notice, shownBefore}
     fault: null,
     jobID: "",
     job: null,
@@ -104,7 +101,7 @@ async function check(self, state, retry = null) {
 
 // lookAhead returns what a revocation would end: {total, more, orphans, stats, found, most, reason, warning}. It may end at most so many;
 // with most 0 there is no such limit, and reason says why.
-async function lookAhead(self, state, { shownBefore, whyUnlimited }) {
+async function lookAhead(self, state, { shownBefore }) {
   const [previewed, counts, may] = await Promise.all([
     preview.look(criteriaOf(state), self), state.selection.count(self), capabilities([searchPath], self.signal, self.namespace),
   ]);
@@ -121,7 +118,7 @@ async function lookAhead(self, state, { shownBefore, whyUnlimited }) {
   const { leases: total, orphan_leases: orphans = 0 } = previewed.found;
   const most = total + (shownBefore ? Math.max(10, 2 * (total - shownBefore)) : 0);
 
-  const reason = whyUnlimited || whyNoLimit(most, may);
+  const reason = whyNoLimit(most, may);
   return { total, more: false, orphans, stats, found: previewed.found, most: reason ? 0 : most, reason, warning };
 }
 
@@ -239,8 +236,6 @@ function refused(self, state, fault) {
 
   if (most && fault.status === 409) {
     check(self, state, { notice: "There are now more leases than were shown, so nothing was revoked.", shownBefore: total });
-  } else if (most && state.selection.hasOlderRoute && upgrading.test(fault.message)) {
-    check(self, state, { notice: "Nothing was revoked yet.", whyUnlimited: "Members of an earlier version cannot limit the number." });
   } else {
     enter(self, state, "failed", { fault });
   }

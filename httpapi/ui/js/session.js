@@ -18,14 +18,14 @@ function load() {
 }
 
 // login returns the login of this tab, null if there is none: {token, namespace, tokenNamespace, name, policies}. namespace is where it
-// was made. tokenNamespace is the one that the token belongs to, and is missing if an earlier version has stored the login.
+// was made. tokenNamespace is the one that the token belongs to.
 export const login = () => stored;
 
 // current returns the login with the namespace that the page shows. It is a new object after each switch, so caches can compare it.
 export const current = () => shown;
 
 // outermost returns the namespace of the token, outside of which it can do nothing.
-export const outermost = () => stored.tokenNamespace ?? stored.namespace;
+export const outermost = () => stored.tokenNamespace;
 
 // begin stores a login. tokenPath is the namespace of its token, if that is known. A team's token may log in without naming its namespace,
 // and then works in it.

@@ -96,7 +96,6 @@ func TestAnExportThatIsNotWholeSavesNothing(t *testing.T) {
 
 	for _, c := range []struct{ change, sees string }{
 		{`(r, n) => n === 1 ? (` + endless + `)(r) : new Response('{"errors":["no leader"]}', { status: 503 })`, "No leader."},
-		{`async (r) => new Response(await r.text())`, "it runs an earlier version"},
 		{`async (r) => new Response((await r.text()).slice(0, -9), { headers: r.headers })`, "was cut short"},
 		{endless, "leasehold lease search -namespace=unsaved -all-namespaces -format=csv -display-name=root db/ > leases.csv"},
 	} {

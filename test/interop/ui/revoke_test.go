@@ -65,17 +65,6 @@ func TestPreview(t *testing.T) {
 	release()
 	p.press(".jobs", "Resume")
 	p.until("its end", `[...document.querySelectorAll("tr[data-job]")].some((r) => r.textContent.includes("ahead"))`)
-
-	// A node of an earlier version has no previews. It responds as this one does for a path that it does not know.
-	lease()
-	js[bool](p,
-		`(globalThis.fetch = ((send) => (to, how) => send(String(to).replace("leases/preview", "leases/prophecy"), how))(fetch), true)`)
-	p.goTo("leases/ahead")
-	p.press("main", "Revoke all …")
-	p.sees("1 lease", "This node runs an earlier version")
-	p.keys("ahead/")
-	p.press("dialog", "Revoke 1 lease")
-	p.until("the result", `document.querySelector("dialog [data-done]")`)
 }
 
 // TestPreviewOfToken: who revokes the lease of a token sees first what the token has leased, since that ends too.

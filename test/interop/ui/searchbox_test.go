@@ -304,17 +304,3 @@ func TestThePersonsLinkStaysWhereTheTokenMaySearch(t *testing.T) {
 	p.sees("Revoke in confined …")
 	p.isIn("confined")
 }
-
-func TestASearchAtAnOlderNodeSaysThatItCoversOneNamespace(t *testing.T) {
-	team(t, "older", "db")
-	id := issue(t, "older/db/app", "1h")
-	p := newTab(t, cluster.Nodes[0])
-	p.logIn(cluster.Token)
-
-	// Such a node ignores the parameter.
-	js[bool](p, `(globalThis.fetch = ((send) => (to, how) =>
-		send(String(to).replace("include_child_namespaces=true", "include_child_namespaces=false"), how))(fetch), true)`)
-	p.goTo("leases?namespace=older&display_name=root")
-
-	p.sees(id, "This node runs an earlier version, so the namespaces below this one are not included.", "Revoke all found …")
-}

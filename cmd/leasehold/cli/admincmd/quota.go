@@ -126,14 +126,8 @@ func quotaScope(path, role string) string {
 
 // quotaUsers names for a table cell the three largest users of a quota, each with its number of leases.
 func quotaUsers(q *client.QuotaUse) string {
-	// A node of an earlier release sends only Users.
-	users := q.Logins
-	if users == nil {
-		users = q.Users
-	}
-
 	var list []string
-	for _, u := range users[:min(3, len(users))] {
+	for _, u := range q.Logins[:min(3, len(q.Logins))] {
 		name := kit.RequesterName(&client.Requester{DisplayName: u.DisplayName, Auth: u.Auth, AuthRole: u.AuthRole})
 		if u.Namespace != "" {
 			name += " in " + u.Namespace

@@ -10,7 +10,7 @@ import (
 // Outcome reports the result of a request that succeeds even if there is nothing to do, such as a deletion.
 type Outcome struct {
 	out       *Output
-	unchanged bool // the server has reported that there was nothing to do; Vault and older nodes never do
+	unchanged bool // the server has reported that there was nothing to do; Vault never does
 }
 
 // WatchOutcome returns a copy of c to send the request with, and an Outcome that learns from the response whether anything was changed.

@@ -124,7 +124,7 @@ func exportFound(
 	}
 }
 
-// olderNode returns the error of a search, or its cause if the node has refused a field that this command has asked for by itself.
+// olderNode returns the error of a search, or its cause if a node of 0.9.0 has refused a field that this command has asked for by itself.
 func olderNode(err error) error {
 	if refused, ok := errors.AsType[*client.Error](err); ok && strings.Contains(strings.Join(refused.Errors, " "), "fields: ") {
 		return client.ErrNodeTooOld

@@ -10,8 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
-// healthRows calls add with the rows that show what a node says about its own condition. h is nil for nodes of earlier releases, which say
-// nothing.
+// healthRows calls add with the rows that show what a node says about its own condition. h is nil for Vault and OpenBao, which say nothing.
 func healthRows(h *client.NodeHealth, add func(string, any)) {
 	if h == nil {
 		return

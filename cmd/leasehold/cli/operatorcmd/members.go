@@ -127,8 +127,7 @@ func electionOutlook(nodes []client.HANode) string {
 	}
 }
 
-// helpsElect reports whether a voter may vote and can store its vote. h is nil for earlier releases, which report no health; such a voter
-// is assumed to be able to.
+// helpsElect reports whether a voter may vote and can store its vote. One that reports no health is assumed to be able to.
 func helpsElect(h *client.NodeHealth) bool {
 	cannotStore := func(p client.Problem) bool { return p.Kind == "disk_full" || p.Kind == "not_storing" }
 	return h == nil || (h.Votes && !slices.ContainsFunc(h.Problems, cannotStore))

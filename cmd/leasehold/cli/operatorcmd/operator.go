@@ -82,7 +82,7 @@ the command only checks whether the cluster is initialized: exit code 0 if it is
 
 		fmt.Fprintf(out.Stdout, "Initial Root Token: %s\n", made.RootToken)
 		advice := "The cluster is initialized. Keep the token: it is not shown again."
-		// A node of an earlier release sends no hash.
+		// Vault and OpenBao send no hash.
 		if made.SealKeyHash != "" {
 			fmt.Fprintf(out.Stdout, "Seal Key Hash:      %s\n", made.SealKeyHash)
 			advice += "\n" + keepHash

@@ -102,11 +102,11 @@ func (r *release) extendLeases(ctx context.Context, c *client.Client, restore st
 // announce says what the release will do, and asks at a terminal. It returns the ID of the restore that it has described, or "" if that
 // is unknown.
 func (r *release) announce(ctx context.Context, c *client.Client) (restore string, err error) {
-	about := "Cannot show what will be destroyed: that needs upgraded nodes, and read and sudo on sys/storage/raft/hold/preview"
+	about := "Cannot show what will be destroyed: that needs read and sudo on sys/storage/raft/hold/preview"
 	found, err := c.PreviewRelease(ctx)
-	switch code := client.CodeOf(err); {
-	// The nodes are too old for a preview, or the token may not read it. The release may work all the same.
-	case code == client.NotFound || code == client.Denied:
+	switch {
+	// The token may not read the preview. The release may work all the same.
+	case client.CodeOf(err) == client.Denied:
 		// Anybody may see the hold. If it needs no extension, the token needs no right to one.
 		if leader, err := c.Leader(ctx); err == nil && leader.Hold != nil && leader.Hold.LeasesKept {
 			restore, r.extend = leader.Hold.Restore, false

@@ -167,7 +167,7 @@ func restoreSnapshot(out *kit.Output, file io.Reader, total int64, drill bool, s
 	warnings, err := send(sent)
 	p.End()
 	if err != nil {
-		return restoreFailure(out, err, drill, sent.abort())
+		return restoreFailure(out, err, sent.abort())
 	}
 
 	if drill {
@@ -188,7 +188,7 @@ func restoreSnapshot(out *kit.Output, file io.Reader, total int64, drill bool, s
 
 // restoreFailure reports a restore that got no successful response. It says that nothing was restored only if that is certain. incomplete
 // means that the server never got the whole snapshot.
-func restoreFailure(out *kit.Output, err error, drill, incomplete bool) error {
+func restoreFailure(out *kit.Output, err error, incomplete bool) error {
 	// A status below 500 is a definite refusal. So is a 503 with error messages, which tell a node's response from that of a proxy.
 	refused, responded := errors.AsType[*client.Error](err)
 	definite := responded && (refused.StatusCode < http.StatusInternalServerError ||
@@ -196,11 +196,7 @@ func restoreFailure(out *kit.Output, err error, drill, incomplete bool) error {
 
 	// Unavailable without a response means that the request was not sent.
 	if incomplete || definite || (client.CodeOf(err) == client.Unavailable && !responded) {
-		f := &kit.Failure{Doing: "installing the snapshot", Err: err, Outcome: "Nothing was restored."}
-		if drill && responded && refused.StatusCode == http.StatusNotFound {
-			f.Try = "upgrade every node of this cluster: earlier releases have no drills."
-		}
-		return f
+		return &kit.Failure{Doing: "installing the snapshot", Err: err, Outcome: "Nothing was restored."}
 	}
 
 	why, code := err.Error(), kit.ExitServer

@@ -169,7 +169,7 @@ func printSealKey(out *kit.Output, found *client.Envelope[client.SealKeyStatus])
 
 	s := found.Data
 	rows := [][]string{{"Key", "Value"}, {"key in use", s.Key}, {"state", s.State}}
-	// A node of an earlier release sends no hash.
+	// A node that lacks the key sends no hash.
 	if s.Hash != "" {
 		rows = append(rows, []string{"hash", s.Hash})
 	}

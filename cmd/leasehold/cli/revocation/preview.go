@@ -63,13 +63,6 @@ func groupRows(p *client.RevocationPreview) [][]string {
 
 	add("mount", p.Mounts, unchanged)
 	add("role", p.Roles, unchanged)
-
-	// Older nodes do not count by login. The display names then stand for the requesters.
-	if p.Logins == nil {
-		add("requester", p.Owners, unchanged)
-		return rows
-	}
-
 	add("requester", p.Logins, kit.LoginName)
 	for i, login := range Namesakes(p.Owners) {
 		g := p.Owners[i]

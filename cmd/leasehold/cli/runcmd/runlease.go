@@ -162,10 +162,10 @@ func withoutRenewalWarning(warnings []string) []string {
 	return slices.DeleteFunc(slices.Clone(warnings), isReminder)
 }
 
-// isKeyReused reports whether an Idempotency-Key is bound to other parameters. Nodes before 0.8.0 say that only in words.
+// isKeyReused reports whether an Idempotency-Key is bound to other parameters.
 func isKeyReused(err error) bool {
 	refused, ok := errors.AsType[*client.Error](err)
-	return ok && (refused.ErrorCode == client.CodeKeyReused || strings.Contains(refused.Reason(), "used for another request"))
+	return ok && refused.ErrorCode == client.CodeKeyReused
 }
 
 // fetch makes one call for the lease: a read for -path, or a write for -lease. A response with neither a lease nor a token is an error,

@@ -73,12 +73,7 @@ func (s *session) check(ctx context.Context, c *client.Client) error {
 // findOffer asks the server what the token would get at the path, and sets s.offer and s.missingRules. It fails if that is nothing.
 func (s *session) findOffer(ctx context.Context, c *client.Client) error {
 	offers, err := c.Offers(ctx, s.path)
-
-	// Every token may ask for its offers. So a missing rule, like an unknown route, means that the node is too old to know the request.
-	unknownRoute := client.CodeOf(err) == client.NotFound && strings.Contains(err.Error(), "unsupported path")
 	switch {
-	case kit.LacksRule(err), unknownRoute:
-		return kit.Local(errors.New("the node runs a release without \"connect\""), s.doing(), "upgrade it, or use \"leasehold run\".")
 	case err != nil:
 		return kit.Failed(err, "%s", s.doing())
 	case len(offers.Data.Credentials) > 0:
@@ -109,24 +104,18 @@ func (s *session) findClient(ctx context.Context, target *dbclient.Target) (err 
 	return nil
 }
 
-// mayNotRenew reports whether the server has said that the token lacks the right to renew the lease. Older nodes do not say.
+// mayNotRenew reports whether the server has said that the token lacks the right to renew the lease.
 func (s *session) mayNotRenew() bool {
 	return slices.ContainsFunc(s.missingRules, func(path string) bool { return strings.HasSuffix(path, renewPath) })
 }
 
 // askForRules returns the advice for a token that may not revoke or not renew the lease.
 func (s *session) askForRules() string {
-	missing := s.missingRules
-	// An older node does not name the missing rules. It only says that the token may not revoke.
-	if len(missing) == 0 {
-		missing = []string{revokePath}
-	}
-
 	rules := "this rule"
-	if len(missing) > 1 {
+	if len(s.missingRules) > 1 {
 		rules = "these rules"
 	}
-	return "ask an operator to add " + rules + " to one of your policies:\n\n" + ownLeaseRules(missing...)
+	return "ask an operator to add " + rules + " to one of your policies:\n\n" + ownLeaseRules(s.missingRules...)
 }
 
 // fixClientURL is the advice for a client_url that cannot be used.
@@ -224,10 +213,8 @@ func (s *session) describeEnd() string {
 			describeLatest(min(expiresIn, endsIn)), s.out.Paint(s.out.Stderr, kit.Yellow, "WARNING!"), s.askForRules())
 	}
 
-	// The offer's TTL also allows for the token's expiry. Older nodes leave it out.
-	if s.offer.TTL > 0 {
-		expiresIn = min(expiresIn, time.Duration(s.offer.TTL)*time.Second)
-	}
+	// The offer's TTL also allows for the token's expiry.
+	expiresIn = min(expiresIn, time.Duration(s.offer.TTL)*time.Second)
 
 	// A renewal comes after half of the TTL, so only the other half is certain to be left when the machine goes to sleep.
 	text := describeLatest(endsIn) + limitTexts[s.offer.LimitedBy]

@@ -298,7 +298,7 @@ func TestRunFindsALeaseWhoseResponseWasLost(t *testing.T) {
 				case time.Since(begin) < 8*time.Second:
 					return nil, io.ErrUnexpectedEOF
 				case leases[key] != wait:
-					return response(http.StatusConflict, `{"errors":["this Idempotency-Key was used for another request"]}`)
+					return response(http.StatusConflict, `{"errors":["this Idempotency-Key was used for another request"],"error_code":"idempotency_key_reused"}`)
 				}
 				return response(http.StatusOK, `{"lease_id":"locks/a/1","lease_duration":60}`)
 			}}

@@ -1,7 +1,7 @@
 // What needs attention in a namespace and those below it: the notices of the overview, and the troubles in the rows of the teams. Each
 // leads to its page in the namespace that it is about.
 
-import { call, capabilities, Failure } from "../api.js";
+import { call, capabilities } from "../api.js";
 import { h } from "../dom.js";
 import { count, plural } from "../format.js";
 import * as namespaces from "../namespaces.js";
@@ -24,10 +24,10 @@ export async function loadRotations(signal) {
   if (!may(rotationsPath, "read", "sudo")) return null;
 
   const query = { failing: true, limit: 500, include_child_namespaces: true };
-  const list = (await call("GET", rotationsPath, { query, signal, accept: [403, 404, 500] })).body?.data;
+  const list = (await call("GET", rotationsPath, { query, signal, accept: [403, 500] })).body?.data;
   if (!list) return null;
 
-  const isWhole = Boolean(list.include_child_namespaces) && !list.namespaces_left_out && !list.next;
+  const isWhole = !list.namespaces_left_out && !list.next;
   return { total: list.failing, accounts: list.accounts, isWhole };
 }
 
@@ -44,41 +44,40 @@ export async function loadQuotas(signal) {
     const may = await capabilities([quotasPath], signal, "");
     if (may(quotasPath, "read")) usage = (await call("GET", quotasPath, { root: true, signal })).body.data;
   } catch (fault) {
-    if (!(fault instanceof Failure) || ![403, 404].includes(fault.status)) throw fault;
+    if (fault.status !== 403) throw fault;
   }
 
   knownQuotas = { of, at: Date.now(), quotas: usage && { list: usage.quotas, isWhole: !usage.left_out } };
   return knownQuotas.quotas;
 }
 
-// namespaceOf returns the namespace of an entry of a response. An older node names none, and answers for its own.
-const namespaceOf = (entry, here) => namespaces.parse(entry.namespace ?? here);
+const namespaceOf = (entry) => namespaces.parse(entry.namespace);
 
 // sums returns [namespace, sum] for each namespace in which the entries have a sum above 0, the largest first.
-function sums(entries, here, numberOf) {
+function sums(entries, numberOf) {
   const byNamespace = new Map();
   for (const entry of entries ?? []) {
-    const namespace = namespaceOf(entry, here);
+    const namespace = namespaceOf(entry);
     byNamespace.set(namespace, (byNamespace.get(namespace) ?? 0) + numberOf(entry));
   }
   return [...byNamespace].filter(([, sum]) => sum > 0).sort((a, b) => b[1] - a[1]);
 }
 
 // irrevocableIn returns the number of irrevocable leases by namespace, as sums does.
-export const irrevocableIn = (stats, here) => sums(stats.mounts, here, (m) => m.irrevocable);
+export const irrevocableIn = (stats) => sums(stats.mounts, (m) => m.irrevocable);
 
-const failingIn = (rotations, here) => sums(rotations?.accounts, here, () => 1);
+const failingIn = (rotations) => sums(rotations?.accounts, () => 1);
 
 const irrevocableAt = (namespace) => href("irrevocable", "", {}, namespace);
 const failingAt = (namespace) => href("rotations", "", { failing: true }, namespace);
 
 // troubles returns {namespace, urgency, text, address} for all that needs attention, the most urgent first.
-export function troubles({ stats, rotations }, here) {
-  const irrevocable = irrevocableIn(stats, here).map(([namespace, n]) => (
+export function troubles({ stats, rotations }) {
+  const irrevocable = irrevocableIn(stats).map(([namespace, n]) => (
     { namespace, urgency: 4, text: `${count(n)} irrevocable`, address: irrevocableAt(namespace) }));
 
   const blocked = engines(stats).filter((m) => m.target_down || stuck(m)).map((m) => {
-    const namespace = namespaceOf(m, here);
+    const namespace = namespaceOf(m);
     const text = m.target_down ? `the target of ${m.path} is down` : `${plural(m.revoking, "waits", "wait")} for the frozen ${m.path}`;
     return { namespace, urgency: 3, text, address: href("engines", "", {}, namespace) };
   });
@@ -86,12 +85,12 @@ export function troubles({ stats, rotations }, here) {
   // Such leases are still being retried, and are not irrevocable yet.
   const isRetrying = (m) => m.revoking > 0 && !m.target_down && !m.frozen && ["failed", "refused"].includes(m.target?.last_call?.result);
   const retrying = engines(stats).filter(isRetrying).map((m) => {
-    const namespace = namespaceOf(m, here);
+    const namespace = namespaceOf(m);
     const address = href("leases", "", { mount: m.path, status: "revoking" }, namespace);
     return { namespace, urgency: 3, text: `${plural(m.revoking, "waits", "wait")} for ${m.path}, whose last call has failed`, address };
   });
 
-  const failing = failingIn(rotations, here).map(([namespace, n]) => (
+  const failing = failingIn(rotations).map(([namespace, n]) => (
     { namespace, urgency: 2, text: `${plural(n, "rotation fails", "rotations fail")}`, address: failingAt(namespace) }));
 
   return [...irrevocable, ...blocked, ...retrying, ...failing];
@@ -124,11 +123,11 @@ function targetsDown(stats, here) {
     h("ul", { class: "down" },
       down.slice(0, named).map((m) => target(m, here)),
       rest > 0 ? h("li", { key: "more" }, `${plural(rest, "more target is", "more targets are")} down.`) : null),
-    h("a", { class: "button", href: href("engines", "", {}, namespaceOf(down[0], here)) }, "See the engines"));
+    h("a", { class: "button", href: href("engines", "", {}, namespaceOf(down[0])) }, "See the engines"));
 }
 
 function target(m, here) {
-  const namespace = namespaceOf(m, here);
+  const namespace = namespaceOf(m);
   const where = namespace === here ? null : [" in ", h("a", { href: href("engines", "", {}, namespace) }, namespace)];
 
   const n = waiting(m);
@@ -144,7 +143,7 @@ function target(m, here) {
 
 // irrevocableAddress returns the page that shows all the irrevocable leases of these counts.
 export function irrevocableAddress(stats, here) {
-  const counts = irrevocableIn(stats, here);
+  const counts = irrevocableIn(stats);
   return counts.length > 1 ? href("leases", "", { status: "irrevocable" }) : irrevocableAt(counts[0]?.[0] ?? here);
 }
 
@@ -154,7 +153,7 @@ function alarm(stats, here) {
   return notice("alarm", "Irrevocable leases", "irrevocable",
     h("p", { class: "breaks" }, h("strong", null, `${plural(stats.irrevocable, "lease")} could not be revoked. `),
       `${stats.irrevocable === 1 ? "Its credential" : "Their credentials"} may still work at the target.`,
-      places(irrevocableIn(stats, here), here, irrevocableAt)),
+      places(irrevocableIn(stats), here, irrevocableAt)),
     h("a", { class: "button", href: irrevocableAddress(stats, here) }, "Look at them"));
 }
 
@@ -173,7 +172,7 @@ function fullQuotas(quotas, here) {
 }
 
 function quota(q) {
-  const largest = userName((q.logins ?? q.users)[0]);
+  const largest = userName(q.logins[0]);
 
   return h("li", { class: "breaks", key: q.name, "data-full": q.name },
     h("strong", null, "The quota ", h("span", { class: "mono" }, q.name), " is full: new leases are refused. "),
@@ -183,7 +182,7 @@ function quota(q) {
 function failingRotations(rotations, here) {
   if (!rotations?.total) return null;
 
-  const counts = failingIn(rotations, here);
+  const counts = failingIn(rotations);
   return notice("rotations", "Rotations that fail", "rotations",
     h("p", { class: "breaks" }, h("strong", null, `${plural(rotations.total, "rotation is", "rotations are")} failing or overdue. `),
       "Old passwords may still work.", places(counts, here, failingAt)),

@@ -68,7 +68,7 @@ export const draw = (view) => [
   body(view, content),
 ];
 
-// helpsElect reports whether a voter may vote and can store its vote. Earlier releases do not say.
+// helpsElect reports whether a voter may vote and can store its vote. One that reports no health is assumed to be able to.
 const helpsElect = (health) => !health || (health.votes && !health.problems?.some((p) => ["disk_full", "not_storing"].includes(p.kind)));
 
 // remedy says what ends the time without a leader.

@@ -38,12 +38,12 @@ export async function load(place, signal) {
   const changes = await capabilities([...new Set(paths)], signal);
 
   const isPartial = Boolean(stats.namespaces_left_out);
-  return { mounts: stats.mounts ? mounts : null, total: all.length, more: matching.length - mounts.length, changes, isPartial };
+  return { mounts, total: all.length, more: matching.length - mounts.length, changes, isPartial };
 }
 
 // located adds to a mount its namespace, what paths there begin with as seen from here, and its name as seen from here.
 function located(m, here) {
-  const namespace = namespaces.parse(m.namespace ?? here);
+  const namespace = namespaces.parse(m.namespace);
   const prefix = namespaces.prefixFrom(here, namespace);
   return { ...m, namespace, prefix, name: prefix + m.path };
 }
@@ -70,8 +70,6 @@ export const draw = (view, place) => [
 ];
 
 function content({ mounts, total, more, changes, isPartial }, place) {
-  if (!mounts) return empty("This node does not know", "It runs an earlier version. Open the web UI of another node.");
-
   return h("div", { class: "stack tight", key: "content" },
     isPartial ? note("this token may not see the engines of some namespaces below") : null,
     total > few || place.query.filter ? filterField(place, `Filter ${count(total)} engines`) : null,

@@ -18,7 +18,6 @@ const counted = 10_000; // matches that are counted by namespace, and names that
 const suggested = 10;
 const shownOfPast = 500; // rows; such a list has no pages, since it is joined from two
 const statsPath = "sys/leases/stats";
-const onlyThisNamespace = "this node runs an earlier version, so the namespaces below this one are not included";
 const noSuchMethod = "no such auth method is here or below, and none above has leases there";
 
 // A search returns the user's name only on request, and the end of a lease's token only with all usual fields.
@@ -33,7 +32,7 @@ export function forget() {
   kept = null;
 }
 
-// find returns the result of the search at a place, or null if the node cannot search:
+// find returns the result of the search at a place:
 //
 //   rows       a page of leases, and after them those that are gone, if a user's name or a lease ID was sought. Each has its namespace
 //   next       where the next page begins
@@ -51,14 +50,12 @@ export async function find(place, signal) {
 
   const parameters = criteria.parameters(place);
   const living = await search(place, parameters, signal);
-  if (!living) return null;
-
   const found = { rows: living.rows, next: living.next, warning: living.warning, similar: null, logins: [], holdings: null, remains: null };
   const isEmpty = !found.rows.length && !found.next && !place.query.after;
 
   // Most leases are gone by the time at which somebody asks whose they were.
   if (parameters.username || (isEmpty && place.query.prefix)) {
-    const gone = await history(place, parameters, signal);
+    const gone = await history(parameters, signal);
     found.rows = [...found.rows, ...gone.rows];
 
     // The search that has found nothing has advice that is needless if the other has found something.
@@ -83,7 +80,7 @@ async function findPast(place, signal) {
 
   const found = { rows: [], next: "", warning: "", logins: [], existedAt: "", isCut: false };
   for await (const { leases, at, warning } of past.pages({ ...criteria.parameters(place), sort: place.query.sort }, { signal })) {
-    found.rows.push(...leasesOf({ leases }, {}, place));
+    found.rows.push(...leasesOf({ leases }, {}));
     Object.assign(found, { existedAt: at, warning: found.warning || warning, isCut: found.rows.length > shownOfPast });
     if (found.isCut) break;
   }
@@ -126,19 +123,15 @@ function previewOfHolder({ query, namespace }, signal) {
   });
 }
 
-// leasesOf returns the leases of a response, each with its namespace. An older node would return those of all users for the name of one.
-function leasesOf(found, query, place) {
-  if (query.username && !found?.username) {
-    throw new Failure(400, ["this node cannot search by a user's name, because it runs an earlier version"]);
-  }
+// leasesOf returns the leases of a response, each with its namespace.
+function leasesOf(found, query) {
+  // A node that has searched by a user's name repeats it. Otherwise the leases of all users would pass for those of one, and be revoked.
+  if (query.username && !found?.username) throw new Failure(400, ["this node has ignored the user's name"]);
 
-  return (found?.leases ?? []).map((lease) => ({ ...lease, namespace: namespaces.parse(lease.namespace ?? place.namespace) }));
+  return (found?.leases ?? []).map((lease) => ({ ...lease, namespace: namespaces.parse(lease.namespace) }));
 }
 
-// warningIn returns what a response does not cover. An older node answers for its own namespace, and does not always say so.
-const warningIn = ({ found, warning }) => (found && !found.include_child_namespaces ? onlyThisNamespace : warning);
-
-// search returns a page of the leases that exist: {rows, next, warning, pieces}, or null if the node has no such route.
+// search returns a page of the leases that exist: {rows, next, warning, pieces}.
 async function search(place, parameters, signal) {
   const query = { ...parameters, fields, sort: place.query.sort, after: place.query.after, include_child_namespaces: true };
   const result = { rows: [], next: "", warning: "", pieces: 0 };
@@ -147,14 +140,12 @@ async function search(place, parameters, signal) {
   try {
     do {
       const piece = await dataAndWarning("GET", "sys/leases/search", { query: { ...query, limit: page - result.rows.length }, signal });
-      result.rows.push(...leasesOf(piece.found, query, place));
-      result.warning ||= warningIn(piece);
+      result.rows.push(...leasesOf(piece.found, query));
+      result.warning ||= piece.warning;
       result.pieces++;
       query.after = piece.found?.next ?? "";
     } while (query.after && result.rows.length < page && (query.username || performance.now() - begin < patience));
   } catch (fault) {
-    if (fault.status === 404 && !/namespace/.test(fault.message)) return null;
-
     // The method may be in a namespace above, and its last lease here may be gone.
     if (fault.status === 400 && /no auth method at/.test(fault.message)) return { ...result, warning: noSuchMethod };
     throw fault;
@@ -164,7 +155,7 @@ async function search(place, parameters, signal) {
 }
 
 // history returns the leases that are gone, in the form of those that exist: {rows, warning, isDenied}.
-async function history(place, { prefix, mount, role, auth, display_name, accessor, address, username }, signal) {
+async function history({ prefix, mount, role, auth, display_name, accessor, address, username }, signal) {
   const query = { prefix, mount, role, auth, display_name, accessor, address, username, limit: page, include_child_namespaces: true };
   const records = [];
   let piece;
@@ -172,7 +163,7 @@ async function history(place, { prefix, mount, role, auth, display_name, accesso
   try {
     do {
       piece = await dataAndWarning("GET", "sys/leases/history", { query, signal });
-      records.push(...leasesOf(piece.found, query, place));
+      records.push(...leasesOf(piece.found, query));
       query.after = piece.found?.next;
     } while (query.after && records.length < page);
   } catch (fault) {
@@ -181,7 +172,7 @@ async function history(place, { prefix, mount, role, auth, display_name, accesso
     return { rows: [], warning, isDenied: true };
   }
 
-  return { rows: records.map(past.leaseOf), warning: warningIn(piece), isDenied: false };
+  return { rows: records.map(past.leaseOf), warning: piece.warning, isDenied: false };
 }
 
 // similarNames returns the display names with leases that contain a sought one, or else those that resemble it: {names, isWhole,
@@ -256,7 +247,7 @@ async function countMatches(place, living, parameters, signal) {
   if (next || place.query.after || place.query.sort) {
     const query = { ...parameters, fields: "namespace,status,mount,requester", limit: counted, include_child_namespaces: true };
     const { found } = await dataAndWarning("GET", "sys/leases/search", { query, signal });
-    rows = leasesOf(found, query, place);
+    rows = leasesOf(found, query);
     next = found?.next;
   }
 

@@ -54,9 +54,6 @@ async function counts(signal) {
   return data("GET", statsPath, { query: { limit: 1, mounts: true, include_child_namespaces: true }, signal });
 }
 
-// Earlier versions do not send the reason, which is the error without the lease's own names.
-const reasonOf = (lease) => lease.reason ?? lease.error.replace(/^out of retries: /, "");
-
 // common is the longest part of a reason that all errors of the group contain.
 const common = (reason) => reason.split("…").sort((a, b) => b.length - a.length)[0].trim();
 
@@ -64,7 +61,7 @@ const common = (reason) => reason.split("…").sort((a, b) => b.length - a.lengt
 function grouped(leases) {
   const groups = new Map();
   for (const lease of leases) {
-    const error = reasonOf(lease);
+    const error = lease.reason;
     const key = `${lease.mount_id}\n${error}`;
     if (!groups.has(key)) groups.set(key, { key, mount: lease.mount_id, error, leases: [] });
     groups.get(key).leases.push(lease);
@@ -110,7 +107,7 @@ function content({ list, groups, mayForce, stats, warning, may }, { namespace })
   const notices = [below(stats, namespace), blocked(stats, namespace)].filter(Boolean);
 
   if (!list.leases.length) {
-    const coversBelow = stats?.include_child_namespaces && !stats.namespaces_left_out;
+    const coversBelow = stats && !stats.namespaces_left_out;
     return h("div", { class: "stack", key: "none" }, coversBelow ? null : note(warning), notices.length ? notices : none(stats));
   }
 
@@ -137,7 +134,7 @@ function none(stats) {
 
 // below leads to the namespaces below that have irrevocable leases.
 function below(stats, here) {
-  const others = irrevocableIn(stats ?? {}, here).filter(([namespace]) => namespace !== here);
+  const others = irrevocableIn(stats ?? {}).filter(([namespace]) => namespace !== here);
   if (!others.length) return null;
 
   return h("section", { class: "notice bad", key: "below", "aria-label": "Namespaces below" }, icon("irrevocable"),
@@ -151,7 +148,7 @@ function blocked(stats, here) {
   const at = engines(stats ?? {}).filter(stuck).sort((a, b) => b.revoking - a.revoking);
   if (!at.length) return null;
 
-  const namespaceOf = (m) => namespaces.parse(m.namespace ?? here);
+  const namespaceOf = (m) => namespaces.parse(m.namespace);
   const engine = (m) => h("li", { key: `${m.namespace} ${m.path}`, class: "breaks", "data-waiting": m.path },
     h("a", { href: href("leases", "", { mount: m.path, status: "revoking" }, namespaceOf(m)) }, plural(m.revoking, "lease")),
     m.revoking === 1 ? " waits for " : " wait for ", h("span", { class: "mono" }, m.path),

@@ -47,7 +47,7 @@ export async function load(place, signal) {
 
   const level = rows(stats.found, list.found, filter);
   const teams = place.query.after ? [] : below?.teams.filter((team) => team.path.split("/").at(-1).startsWith(filter)) ?? [];
-  const counted = below?.stats.include_child_namespaces ? below.stats : stats.found;
+  const counted = below?.stats ?? stats.found;
   return { ...level, teams, stats: counted, own: stats.found.total, warning: stats.warning || list.warning };
 }
 

@@ -1,6 +1,6 @@
 // Locks: the names in use, who holds them and who waits. A place can be broken.
 
-import { call, capabilities, data, encode } from "../api.js";
+import { capabilities, data, encode } from "../api.js";
 import { h } from "../dom.js";
 import { ask } from "../dialogs.js";
 import { count, parseTime, plural } from "../format.js";
@@ -17,9 +17,8 @@ export const title = () => "Locks";
 const breakPath = (lock) => `sys/locks/break/${lock.path}`;
 
 export async function load(place, signal) {
-  const answer = await call("GET", "sys/locks", { query: { limit: page, prefix: place.query.filter, after: place.query.after ?? "" }, signal, accept: [404] });
-  const list = answer.body?.data ?? null;
-  return { list, allowed: await capabilities((list?.locks ?? []).map(breakPath), signal) };
+  const list = await data("GET", "sys/locks", { query: { limit: page, prefix: place.query.filter, after: place.query.after }, signal });
+  return { list, allowed: await capabilities(list.locks.map(breakPath), signal) };
 }
 
 export const draw = (view, place) => [
@@ -29,7 +28,6 @@ export const draw = (view, place) => [
 ];
 
 function content({ list, allowed }, place) {
-  if (!list) return empty("This node has no locks", "It runs an earlier version.");
   const pages = pager(place, list.locks.length, list.next);
   if (!list.locks.length && place.query.after) return empty("No more locks", "", pages);
   if (!list.locks.length && place.query.filter) return empty("No match", `No lock in use begins with “${place.query.filter}”. A path begins with its mount, as in locks/nightly.`);
@@ -78,9 +76,8 @@ function waiters(lock) {
     lock.waiters > first.length ? h("p", { class: "hint" }, `and ${count(lock.waiters - first.length)} more`) : null];
 }
 
-// A node of an earlier version reports only the display name, and the time of the waiter's last call.
 const waiter = (w) => h("li", { class: "breaks", "data-waiter": true }, who.inFull(w.requester) || w.display_name || "not known",
-  h("p", { class: "hint" }, w.waiting_since ? "Began to wait " : "Last asked ", when(parseTime(w.waiting_since ?? w.since), { alone: true }),
+  h("p", { class: "hint" }, "Began to wait ", when(parseTime(w.waiting_since), { alone: true }),
     w.requester?.address ? `, from ${w.requester.address}` : null));
 
 // The request names the fencing token, so that it cannot hit a holder that came while the dialog was open.

@@ -88,9 +88,7 @@ function decoded(text) {
 
 function role(offer, place) {
   const { kind, where } = destination(offer);
-
-  // An older node does not say how long a new lease lasts, and its maximum would promise too much.
-  const lasts = offer.ttl ? `lasts ${duration(offer.ttl)}` : "";
+  const lasts = `lasts ${duration(offer.ttl)}`;
 
   return h("li", { class: "offer", key: `${offer.namespace} ${offer.path}`, "data-offer": offer.path },
     h("strong", { class: "mono breaks", title: offer.description || null }, offer.path),

@@ -16,7 +16,7 @@ const ways = new Map([["display_name", "Holder"], ["auth", "Login"], ["role", "R
 
 let chosen = "display_name";
 
-// load returns the largest groups. Earlier versions answer without any, which is null here.
+// load returns the largest groups. It returns null if there are none.
 export async function load(signal) {
   const by = chosen;
   const found = await data("GET", "sys/leases/stats", { query: { by, limit: rows, include_child_namespaces: true }, signal });
@@ -45,7 +45,7 @@ function wayButton([name, word]) {
 }
 
 function row(group, by, total) {
-  const namespace = namespaces.parse(group.namespace ?? current().namespace);
+  const namespace = namespaces.parse(group.namespace);
   const ofMount = by === "role" && group.mount ? ` of ${group.mount}` : "";
   const inNamespace = namespace === current().namespace ? "" : ` in ${namespace}`;
 

@@ -6,7 +6,6 @@ import { data } from "../api.js";
 import * as charts from "../charts.js";
 import { h } from "../dom.js";
 import { count, duration, parseTime, perSecond } from "../format.js";
-import { note } from "../notes.js";
 import { body, commandLine, empty, head, icon, linked, panel, when } from "../parts.js";
 import * as rates from "../rates.js";
 import { href } from "../routes.js";
@@ -55,12 +54,10 @@ export function draw(view, place) {
 
 function content(found) {
   const { stats, cluster } = found;
-  const tooOld = "this node runs an earlier version, so the figures leave out the namespaces below";
 
   return h("div", { class: "stack", key: "content" },
     strip(cluster),
     nodesDown(cluster), problems(cluster), held(cluster), restored.draw(found.failing), attention.notices(found),
-    stats.include_child_namespaces ? null : note(tooOld),
     figures(stats),
     teams.draw(found),
     h("div", { class: stats.counters ? "columns" : "", key: "charts" }, expiring(stats), stats.counters ? speed() : null),

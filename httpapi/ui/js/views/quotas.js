@@ -1,6 +1,6 @@
 // Quotas: how many leases may live, how many do and whose they are, and the limits of requests.
 
-import { call, current, data, encode, Failure } from "../api.js";
+import { call, current, data, encode } from "../api.js";
 import { h } from "../dom.js";
 import { count, duration, plural } from "../format.js";
 import { body, copyable, empty, head, icon, meter, panel } from "../parts.js";
@@ -17,16 +17,10 @@ export const title = () => "Quotas";
 // The paths of quotas exist in the root namespace only.
 const get = (path, signal, query) => data("GET", path, { query, signal, root: true });
 
-// unless returns a function that turns a refusal with this status into a value.
-const unless = (status, value) => (fault) => {
-  if (fault instanceof Failure && fault.status === status) return value;
-  throw fault;
-};
-
 export async function load(place, signal) {
   const [usage, settings, rates] = await Promise.all([
-    get("sys/quotas/usage", signal, { limit: most }).catch(unless(404, null)),
-    call("GET", "sys/quotas/config", { signal, root: true, accept: [403, 404] }),
+    get("sys/quotas/usage", signal, { limit: most }),
+    call("GET", "sys/quotas/config", { signal, root: true, accept: [403] }),
     rateLimits(signal),
   ]);
   return { usage, warnAt: settings.body?.data?.warn_at ?? usualWarning, rates };
@@ -43,7 +37,10 @@ async function rateLimits(signal) {
     const list = await Promise.all((names?.keys ?? []).map((name) => get(`sys/quotas/rate-limit/${encode(name)}`, signal)));
     return { list: list.filter(Boolean), more: Boolean(names?.next) };
   };
-  const rates = await read().catch(unless(404, { list: [], more: false })).catch(unless(403, null));
+  const rates = await read().catch((fault) => {
+    if (fault.status !== 403) throw fault;
+    return null;
+  });
   kept = { session, at: Date.now(), rates };
   return rates;
 }
@@ -54,7 +51,6 @@ export const draw = (view) => [
 ];
 
 function content({ usage, warnAt, rates }) {
-  if (!usage) return empty("This node has no quotas", "It runs an earlier version.");
   return h("div", { class: "stack", key: "content" },
     panel("Leases", usage.quotas.length ? [leases(usage.quotas, warnAt), rest(usage.left_out)]
       : none("Nothing limits how many leases there are: a job in a loop can fill the store for everybody. A quota prevents that:", "leasehold quota write database path=database max_leases=5000")),
@@ -89,7 +85,7 @@ const leases = (quotas, warnAt) => table("Quotas of leases", ["Quota", "Use", "U
     h("td", { "data-label": "Use" }, meter(q.counter, q.max_leases, `Use of ${q.name}`, tone),
       h("p", { class: "quota-use" }, h("span", { class: "num" }, `${count(q.counter)} of ${plural(q.max_leases, "lease")}`), h("span", { class: "quiet num" }, percent(share)),
         word ? h("span", { class: `badge ${tone}` }, icon("irrevocable"), word) : null)),
-    h("td", { "data-label": "Used most by" }, q.users.length ? h("ul", null, (q.logins ?? q.users).slice(0, named).map((u) => user(u, q))) : h("span", { class: "quiet" }, "nobody")));
+    h("td", { "data-label": "Used most by" }, q.logins.length ? h("ul", null, q.logins.slice(0, named).map((u) => user(u, q))) : h("span", { class: "quiet" }, "nobody")));
 }));
 
 // percent rounds neither to 0 nor to 100, which would mean that nothing is used, or nothing left.
@@ -105,10 +101,10 @@ function criteriaOf(u) {
 }
 
 // user links to the leases of a login that the quota counts. A search stays in this namespace, where the same name is another
-// login. Earlier versions do not tell the namespace.
+// login.
 function user(u, q) {
   const namespace = u.namespace ?? "";
-  const its = q.logins && bare(namespace) === bare(current()?.namespace ?? "") ? criteriaOf(u) : null;
+  const its = bare(namespace) === bare(current()?.namespace ?? "") ? criteriaOf(u) : null;
   const prefix = !q.include_secrets && q.path.startsWith(namespace) ? bare(q.path.slice(namespace.length)) : "";
   const words = userName(u) || "unknown";
   return h("li", { class: "breaks" }, its ? h("a", { href: href("leases", prefix, its) }, words) : words,

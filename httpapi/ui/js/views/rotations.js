@@ -1,7 +1,7 @@
 // Rotations: static roles and the engines' own accounts, with their next rotation, overlap and last error. No response that this
 // view requests contains a password.
 
-import { call, capabilities, encode, Failure, warningOf } from "../api.js";
+import { call, capabilities, data, encode, Failure, warningOf } from "../api.js";
 import { h } from "../dom.js";
 import { ask, open } from "../dialogs.js";
 import { count, duration, now, parseTime, plural } from "../format.js";
@@ -16,9 +16,8 @@ export const title = () => "Rotations";
 
 export async function load(place, signal) {
   const { filter, failing, after } = place.query;
-  const answer = await call("GET", path, { query: { limit: page, contains: filter, failing, after }, signal, accept: [404] });
-  const list = answer.body?.data ?? null;
-  return { list, allowed: await capabilities((list?.accounts ?? []).map((a) => a.rotate_path).filter(Boolean), signal) };
+  const list = await data("GET", path, { query: { limit: page, contains: filter, failing, after }, signal });
+  return { list, allowed: await capabilities(list.accounts.map((a) => a.rotate_path).filter(Boolean), signal) };
 }
 
 // notice leads to the rotations that fail, which may be on any page.
@@ -36,7 +35,6 @@ export const draw = (view, place) => [
 ];
 
 function content({ list, allowed }, place) {
-  if (!list) return empty("This cluster does not list rotations", "Its leader runs an earlier version.");
   if (!list.total) return empty("Nothing to rotate", "Static roles appear here, and the accounts with which engines log in at their targets.");
   const { filter, failing, after } = place.query;
   const all = filter || failing || after ? h("a", { href: href("rotations") }, "Show all") : null;

@@ -20,15 +20,13 @@ export async function load(place, signal) {
   const [found, widest] = await Promise.all([find(place, signal), widestSearch(signal)]);
 
   // A typed name that can only mean one display name is replaced by that. Otherwise the user chooses.
-  const meant = place.query.q === place.query.display_name && found?.similar?.meant;
+  const meant = place.query.q === place.query.display_name && found.similar?.meant;
   if (meant && !signal.aborted) go(criteria.changed(place, { display_name: meant }), true);
 
-  return found && { ...found, widest };
+  return { ...found, widest };
 }
 
 export function content(found, place) {
-  if (!found) return empty("This node cannot search", "It runs an earlier version. You can still browse by prefix.");
-
   const prefixIn = (prefix, namespace) => href("leases", "", { ...place.query, after: "", q: "", prefix, sort: "id" }, namespace);
   const isCutShort = place.query.username && found.rows.length > 1;
 

@@ -16,7 +16,7 @@ export async function load(here, signal) {
 
   const byPath = new Map();
   for (const group of stats.groups ?? []) {
-    const path = namespaces.teamOf(namespaces.parse(group.namespace ?? here), here);
+    const path = namespaces.teamOf(namespaces.parse(group.namespace), here);
     if (path === here || !group.total) continue;
 
     if (!byPath.has(path)) byPath.set(path, { path, total: 0, revoking: 0, irrevocable: 0 });

@@ -33,7 +33,7 @@ function teamsOf(found, here) {
   for (const namespace of found.visible ?? []) {
     if (namespaces.within(namespace, here)) teamAt(namespace);
   }
-  for (const trouble of troubles(found, here)) teamAt(trouble.namespace).troubles.push(trouble);
+  for (const trouble of troubles(found)) teamAt(trouble.namespace).troubles.push(trouble);
 
   // The fullest quotas come first. One for the whole cluster is no team's.
   for (const quota of found.quotas?.list ?? []) {
