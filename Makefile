@@ -1,6 +1,6 @@
 # The two commands a newcomer needs: "make demo" and "make test". "make help" lists the rest.
 
-.PHONY: help build demo test test-integration test-system test-release test-servers check vulncheck faults fuzz bench generate manifests man image compose deb release cluster clean
+.PHONY: help build demo test test-integration test-system test-release test-servers check vulncheck faults fuzz bench loadgen generate manifests man image compose deb release cluster clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' Makefile | awk -F ':.*## ' '{ printf "%-18s%s\n", $$1, $$2 }'
@@ -43,6 +43,9 @@ fuzz: ## look for inputs that break a parser, 30 s each; "make test-system" trie
 
 bench: build ## measure; prints what docs/internals/benchmarks.md records
 	scripts/bench.sh
+
+loadgen: ## build bin/loadgen, the load generator
+	@. scripts/goflags.sh && GOFLAGS="$$test_flags" go build -o bin/loadgen ./scripts/loadgen
 
 generate: ## rebuild generated code
 	GOBIN=$(CURDIR)/bin go install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12

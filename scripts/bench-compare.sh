@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares two leasehold binaries in turns: the rate of issues, renewals, look-ups and revocations, and the nodes' processor time
-# for each. Every turn has a new cluster of three nodes on this machine. NEW generates the load for both.
+# for each. Every turn has a new cluster of three nodes on this machine. The load generator is that of this clone.
 #
 #   scripts/bench-compare.sh OLD NEW [ROUNDS [SECONDS [KINDS]]]
 #
@@ -29,7 +29,7 @@ turn() {
   settings=$(LEASEHOLD_BIN=$work/$3 scripts/cluster.sh up 3)
   eval "$settings"
   sleep 3 # a new cluster first raises its feature level, and begins its journals
-  "$work/new" bench "${command[@]}" -duration="${seconds}s" -pid="$(cat "$LEASEHOLD_CLUSTER_DIR"/n?/pid | paste -sd,)" "${nodes[@]}" >"$work/out"
+  bin/loadgen "${command[@]}" -duration="${seconds}s" -pid="$(cat "$LEASEHOLD_CLUSTER_DIR"/n?/pid | paste -sd,)" "${nodes[@]}" >"$work/out"
   if grep 'first failure' "$work/out" >&2; then exit 1; fi
   sed -nE "s|^([a-z]+( up)?) +([0-9]+)/s .* ([0-9.]+) µs of .*|$1\t$3\t$2 \1\t\3\t\4|p" "$work/out"
 }
@@ -37,6 +37,7 @@ turn() {
 provide old "$1"
 provide new "$2"
 cd "$root"
+make -s loadgen >&2
 echo "old: $1, new: $2; $(nproc) cores, load $(cut -d' ' -f1 /proc/loadavg); medians of $rounds rounds"
 for ((round = 1; round <= rounds; round++)); do
   echo "round $round of $rounds" >&2

@@ -83,7 +83,7 @@ fill() {
 
 # fill_and_save CLIENTS: the nodes are killed, so that the copy has nothing of an orderly stop.
 fill_and_save() {
-  "$work/new" bench fill -leases=40000 -clients="$1" >"$work/out"
+  bin/loadgen fill -leases=40000 -clients="$1" >"$work/out"
   if grep 'first failure' "$work/out" >&2; then exit 1; fi
   for node in 1 2 3; do scripts/cluster.sh kill "$node"; done
   rm -rf "$work/saved"
@@ -93,7 +93,7 @@ fill_and_save() {
 
 fill_million() {
   local item items i
-  "$work/new" bench fill -leases=1 >/dev/null # enables the mount
+  bin/loadgen fill -leases=1 >/dev/null # enables the mount
   printf -v item '{"operation":"issue","path":"bench/many","ttl":86400,"keep_data":true,"data":{"v":"%092d"}}' 0
   items=$item
   for ((i = 1; i < 1000; i++)); do items+=,$item; done
@@ -126,6 +126,7 @@ restart_follower() {
 provide old "$1"
 provide new "$2"
 cd "$root"
+make -s loadgen >&2
 echo "old: $1, new: $2; $(nproc) cores, load $(cut -d' ' -f1 /proc/loadavg); medians of $rounds rounds"
 for kind in ${kinds//,/ }; do
   echo "$kind: filling" >&2

@@ -16,6 +16,7 @@ shopt -s inherit_errexit
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export LEASEHOLD_CLUSTER_DIR=${LEASEHOLD_CLUSTER_DIR:-.cluster/bench} LEASEHOLD_CLUSTER_PORTS=${LEASEHOLD_CLUSTER_PORTS:-84}
 [[ -n "${LEASEHOLD_BIN:-}" ]] || make -s build >&2
+make -s loadgen >&2
 export LEASEHOLD_BIN=${LEASEHOLD_BIN:-bin/leasehold}
 p=$LEASEHOLD_CLUSTER_PORTS
 nodes=(-node="http://127.0.0.1:${p}10" -node="http://127.0.0.1:${p}20" -node="http://127.0.0.1:${p}30")
@@ -30,15 +31,15 @@ head() { printf '\n== %s\n' "$*"; }
 scale() {
   export LEASEHOLD_CLUSTER_WAIT=300 # for a node with ten million leases to start
   fresh
-  head "leasehold bench scale -leases=$1 -data=$2"
-  "$LEASEHOLD_BIN" bench scale -leases="$1" -data="$2" -pid="$(cat "$LEASEHOLD_CLUSTER_DIR"/n?/pid | paste -sd,)" "${nodes[@]}"
+  head "loadgen scale -leases=$1 -data=$2"
+  bin/loadgen scale -leases="$1" -data="$2" -pid="$(cat "$LEASEHOLD_CLUSTER_DIR"/n?/pid | paste -sd,)" "${nodes[@]}"
 }
 
 # freeze_once prints the seconds without a write. It takes a new cluster, since a node that was frozen distrusts its own detector.
 freeze_once() {
   fresh
   sleep 2 # the detector is off in a node's first seconds
-  "$LEASEHOLD_BIN" bench failover -runs=1 -how=pause "${nodes[@]}" | awk '/^run/ { print $3 ~ /ms$/ ? $3 / 1000 : $3 + 0 }'
+  bin/loadgen failover -runs=1 -how=pause "${nodes[@]}" | awk '/^run/ { print $3 ~ /ms$/ ? $3 / 1000 : $3 + 0 }'
 }
 
 # summarize NAME SECONDS...
@@ -94,28 +95,28 @@ head "authorization, and a whole lookup request without the network: 1,000 polic
 go test -run=NONE -bench='Authorize|LookupOfAThousandPolicies' -benchtime=1s ./httpapi | grep Benchmark
 
 fresh
-head "leasehold bench ops -clients=64"
-"$LEASEHOLD_BIN" bench ops -clients=64 -duration=10s "${nodes[@]}"
+head "loadgen ops -clients=64"
+bin/loadgen ops -clients=64 -duration=10s "${nodes[@]}"
 
 fresh
-head "leasehold bench revoke-prefix -leases=100000"
-"$LEASEHOLD_BIN" bench revoke-prefix -leases=100000 "${nodes[@]}"
+head "loadgen revoke-prefix -leases=100000"
+bin/loadgen revoke-prefix -leases=100000 "${nodes[@]}"
 
 fresh
-head "leasehold bench expiry -live=100000"
-"$LEASEHOLD_BIN" bench expiry -live=100000 "${nodes[@]}"
+head "loadgen expiry -live=100000"
+bin/loadgen expiry -live=100000 "${nodes[@]}"
 
 fresh
-head "leasehold bench hanging-target"
-"$LEASEHOLD_BIN" bench hanging-target "${nodes[@]}"
+head "loadgen hanging-target"
+bin/loadgen hanging-target "${nodes[@]}"
 
 fresh
-head "leasehold bench failover -runs=20 -how=kill"
-"$LEASEHOLD_BIN" bench failover -runs=20 -how=kill "${nodes[@]}" | tail -n 1
-head "leasehold bench failover -runs=10 -how=pause"
-"$LEASEHOLD_BIN" bench failover -runs=10 -how=pause "${nodes[@]}" | tail -n 1
-head "leasehold bench failover -runs=10 -how=stop"
-"$LEASEHOLD_BIN" bench failover -runs=10 -how=stop "${nodes[@]}" | tail -n 1
+head "loadgen failover -runs=20 -how=kill"
+bin/loadgen failover -runs=20 -how=kill "${nodes[@]}" | tail -n 1
+head "loadgen failover -runs=10 -how=pause"
+bin/loadgen failover -runs=10 -how=pause "${nodes[@]}" | tail -n 1
+head "loadgen failover -runs=10 -how=stop"
+bin/loadgen failover -runs=10 -how=stop "${nodes[@]}" | tail -n 1
 
 # These benchmarks start their own targets and cluster.
 scripts/cluster.sh wipe

@@ -203,7 +203,8 @@ leases_below() { at 1 lease stats -field=total "$1"; }
 revoke_prefix() {
   heading "6. Revoke everything below a prefix"
   local count begun took
-  at 1 bench fill -leases=$many -mount=demo >/dev/null
+  seq $many | sed 's|.*|{"operation": "issue", "path": "demo/fill", "ttl": "24h"}|' |
+    VAULT_ADDR=http://$(address 1) "$LEASEHOLD_BIN" lease batch >/dev/null
   count=$(leases_below demo/fill)
   ((count >= many)) || fail "demo/fill has $count leases, although $many were issued"
   say "demo/fill has $count leases."

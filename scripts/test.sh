@@ -101,8 +101,9 @@ lint_other_systems() {
   done
 }
 
-# The comparisons with other systems are a module of their own, because they build etcd.
-lint_peers() { (cd scripts/peers && quick_go vet . && staticcheck . && go build -o /dev/null .); }
+# lint_peers PACKAGES: the load generator's build with etcd is a module of its own. Its package ./etcd needs only etcd's client, and the
+# rest compiles etcd's server.
+lint_peers() { (cd scripts/peers && quick_go vet "$1" && staticcheck "$1"); }
 
 # progress TOTAL: numbers the results of "go test", and gives a sign of life while there are none.
 progress() {
@@ -338,6 +339,7 @@ main() {
         tag=""
       fi
       lint
+      step "the load generator's clients of etcd" lint_peers ./etcd
       [[ -z "$tag" ]] || step "ESLint, ShellCheck and Pyflakes" scripts/lint-scripts.sh
       step "build" make -s build
       run_tests "$tag" "$(all_files "$tag" | without "$(repeated_files)")" 2
@@ -351,7 +353,7 @@ main() {
     release)
       prepare_system release
       step "each build tag by itself" compiles_with_each_tag
-      step "scripts/peers" lint_peers
+      step "scripts/peers" lint_peers ./...
       step "build" make -s build
       step "tests of a release" release_tests
       step "replay of the simulation" replay

@@ -20,7 +20,7 @@ import (
 
 // mayNameEngines are the engines themselves, the server's clients and the tests' tools.
 var mayNameEngines = []string{
-	"backend", "client", "cmd/leasehold/cli", "cmd/leasehold/bench", "cmd/leasehold/importer", "examples",
+	"backend", "client", "cmd/leasehold/cli", "cmd/leasehold/importer", "examples",
 	"lessor/lessortest", "scripts", "test", ".git",
 }
 

@@ -11,7 +11,7 @@
 //	drain.go                the orderly stop
 //
 // It also has the commands "validate" (server.go), "config" (configcommand.go) and "audit verify" (auditverify.go). The others are in
-// the packages cli, clustercmd and bench.
+// the packages cli and clustercmd.
 package main
 
 import (
@@ -26,7 +26,6 @@ import (
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/dryrun"
 	"github.com/leasehold/leasehold/cluster"
-	"github.com/leasehold/leasehold/cmd/leasehold/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/operatorcmd"
@@ -123,5 +122,5 @@ func commands() []*cobra.Command {
 
 // connectedCommands returns the top-level commands that package cli does not define, and that need its connection to a cluster.
 func connectedCommands(conn *kit.Connection) []*cobra.Command {
-	return []*cobra.Command{clustercmd.Cluster(conn, machineDialer), bench.Command(system, conn)}
+	return []*cobra.Command{clustercmd.Cluster(conn, machineDialer)}
 }

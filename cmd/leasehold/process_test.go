@@ -20,6 +20,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/scripts/loadgen/command"
+	"github.com/leasehold/leasehold/scripts/loadgen/workload"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -31,7 +33,12 @@ func TestMain(m *testing.M) {
 		config.MinMemoryLimit = collectorFloor // so that fullMemory has little to fill
 		os.Exit(run(os.Args[1:]))
 	}
-	testscript.Main(m, map[string]func(){"leasehold": func() { os.Exit(run(os.Args[1:])) }})
+
+	// The load generator's scripts need a server, and here they cost no further binary.
+	testscript.Main(m, map[string]func(){
+		"leasehold": func() { os.Exit(run(os.Args[1:])) },
+		"loadgen":   func() { command.Main(workload.Commands()) },
+	})
 }
 
 // process is a process of leasehold: a node, or any other command.

@@ -15,7 +15,6 @@ func TestCommandsThatNeedLinuxSaySo(t *testing.T) {
 	}{
 		{"darwin", "server -config=missing.hcl", true},
 		{"windows", "server -config=missing.hcl", true},
-		{"darwin", "bench failover", true},
 		{"linux", "server -config=missing.hcl", false},
 		{"darwin", "server -dev -config=missing.hcl", false},
 		{"windows", "validate missing.hcl", false},

@@ -154,24 +154,31 @@ func TestTheDemoFailsIfACheckFails(t *testing.T) {
 }
 
 // Scripts read these lines.
-func TestBenchFailoverPrintsItsFigures(t *testing.T) {
+func TestTheLoadGeneratorPrintsItsFigures(t *testing.T) {
 	t.Parallel()
 	own := demoCluster(t, "97")
 
-	for _, how := range []string{"kill", "pause"} {
-		out, errs, code := own.CLI("bench", "failover", "-runs=1", "-how="+how, "-node="+strings.Join(own.Nodes, ","),
-			"-script="+filepath.Join(own.Root, "scripts/cluster.sh"))
-		if code != 0 {
-			t.Fatalf("%s: exit code %d:\n%s%s", how, code, out, errs)
+	binary := harness.BuildLoadgen(t)
+	loadgen := func(args ...string) string {
+		t.Helper()
+		cmd := exec.Command(binary, args...)
+		cmd.Dir, cmd.Env = own.Root, own.Env()
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("loadgen %q: %v\n%s", args, err, out)
 		}
+		return string(out)
+	}
+
+	for _, how := range []string{"kill", "pause"} {
+		out := loadgen("failover", "-runs=1", "-how="+how, "-node="+strings.Join(own.Nodes, ","))
 
 		wantInOrder(t, out, `^run  1: \S+\n`,
 			`^`+how+` of the leader to next acknowledged write, 1 runs: median \S+, p90 \S+, max \S+; \d+ acknowledged leases looked up, 0 lost\n`,
 			`^\d+ of \d+ calls failed, without retries\n`)
 	}
 
-	out, errs, _ := own.CLI("bench", "fill", "-leases=10000")
-	wantInOrder(t, out+errs, `1\d{4} done, 0 failed`)
+	wantInOrder(t, loadgen("fill", "-leases=10000"), `1\d{4} done, 0 failed`)
 }
 
 // BenchmarkTheDemosLease reports how long the demo sees its lease of 15 s last. On an idle machine that is little more than 15 s.

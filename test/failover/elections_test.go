@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/test/failover/faults"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 var (
@@ -28,12 +29,15 @@ var (
 // BenchmarkElections counts the elections of a cluster whose leader never fails, under conditions that make it look as if it had.
 // scripts/elections.sh runs it for two builds.
 func BenchmarkElections(b *testing.B) {
+	// The compiler must not run beside the nodes.
+	loadgen := harness.BuildLoadgen(b)
+
 	for _, condition := range []struct {
 		name     string
 		settings []string
 		begin    func(c *envNodes)
 	}{
-		{name: "load", begin: (*envNodes).loadFully},
+		{name: "load", begin: func(c *envNodes) { c.loadFully(loadgen) }},
 		{name: "delay", begin: func(c *envNodes) { c.strike("delay of 200 ms", 0) }},
 		{name: "loss", begin: func(c *envNodes) { c.strike("loss of 30 % of the packets", 0) }},
 		{name: "starved", begin: (*envNodes).starve},
@@ -102,15 +106,15 @@ func (c *envNodes) fill(leases int) {
 }
 
 // loadFully lets 64 clients work through all nodes, without a pause, until the end of the benchmark.
-func (c *envNodes) loadFully() {
+func (c *envNodes) loadFully(loadgen string) {
 	var load sync.WaitGroup
 	c.t.Cleanup(load.Wait)
 	load.Go(func() {
 		for ctx := c.t.Context(); ctx.Err() == nil; {
-			ops := exec.CommandContext(ctx, c.Bin, "bench", "ops", "-spread", "-duration=5s", "-node="+strings.Join(c.Nodes, ","))
+			ops := exec.CommandContext(ctx, loadgen, "ops", "-spread", "-duration=5s", "-node="+strings.Join(c.Nodes, ","))
 			ops.Env = c.Env()
 			if out, err := ops.CombinedOutput(); err != nil && ctx.Err() == nil {
-				c.t.Logf("bench ops: %v\n%s", err, out)
+				c.t.Logf("loadgen ops: %v\n%s", err, out)
 			}
 		}
 	})

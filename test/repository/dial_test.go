@@ -33,7 +33,7 @@ var dialFields = map[string]string{
 }
 
 // notTheServer are the packages of the binary that connect by themselves: the commands, which are clients, and the dialer.
-var notTheServer = []string{"client", "cmd/leasehold/cli", "cmd/leasehold/importer", "cmd/leasehold/bench", "internal/dial"}
+var notTheServer = []string{"client", "cmd/leasehold/cli", "cmd/leasehold/importer", "internal/dial"}
 
 // TestTheServerConnectsOnlyThroughItsDialer sees the code of this module. That libraries use the dialer too is shown by the engines'
 // tests on a simulated network.

@@ -1,4 +1,4 @@
-// Package cli implements most subcommands of leasehold. The others, such as "server" and "bench", are passed in through Options.
+// Package cli implements most subcommands of leasehold. The others, such as "server" and "cluster", are passed in through Options.
 // It reaches a cluster only through package client, so it could be a separate binary.
 //
 // It behaves like Vault's CLI, so that Vault's users and scripts can switch: the commands that both have mostly make the same requests and

@@ -28,7 +28,7 @@ type view struct {
 }
 
 // TestMeasure prints the time from navigation until the data is on the screen, with a running cluster. LEASEHOLD_UI_MEASURE is
-// the address of a node, VAULT_TOKEN must be allowed to read everything, and the leases must be where "leasehold bench fill"
+// the address of a node, VAULT_TOKEN must be allowed to read everything, and the leases must be where "loadgen fill"
 // creates them. "New" is a browser without a cache, "again" one that has the page's files. With several addresses, separated by
 // spaces, the nodes take turns; this is the way to compare two builds on a busy machine.
 func TestMeasure(t *testing.T) {

@@ -298,7 +298,9 @@ func TestRunFindsALeaseWhoseResponseWasLost(t *testing.T) {
 				case time.Since(begin) < 8*time.Second:
 					return nil, io.ErrUnexpectedEOF
 				case leases[key] != wait:
-					return response(http.StatusConflict, `{"errors":["this Idempotency-Key was used for another request"],"error_code":"idempotency_key_reused"}`)
+					refusal, err := response(http.StatusConflict, `{"errors":["this Idempotency-Key was used for another request"]}`)
+					refusal.Header = http.Header{client.ErrorCodeHeader: {string(client.CodeKeyReused)}}
+					return refusal, err
 				}
 				return response(http.StatusOK, `{"lease_id":"locks/a/1","lease_duration":60}`)
 			}}
