@@ -3,7 +3,7 @@
 import { call, current, data, encode } from "../api.js";
 import { h } from "../dom.js";
 import { count, duration, plural } from "../format.js";
-import { body, copyable, empty, head, icon, meter, panel } from "../parts.js";
+import { body, copyable, head, icon, meter, panel } from "../parts.js";
 import { href } from "../routes.js";
 import * as who from "../who.js";
 
