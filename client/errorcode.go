@@ -51,7 +51,7 @@ const (
 // SubcodeHeader is the response header with the Subcode of an error.
 const SubcodeHeader = "X-Leasehold-Error-Subcode"
 
-// Subcode identifies a special case of an ErrorCode. A later version may add one, so its absence does not rule that case out.
+// Subcode identifies a special case of an ErrorCode. Later versions may add subcodes.
 type Subcode string
 
 // The subcodes.

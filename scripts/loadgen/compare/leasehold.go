@@ -62,8 +62,9 @@ func (s *Setting) startLeasehold(ctx context.Context, name, binary string) (*lea
 			return nil, err
 		}
 
-		node := command.Process(binary, "server", fmt.Sprint("-node-id=n", i), "-bootstrap-expect=3", "-log-level=error", "-storage-path="+home,
-			"-listener-address="+address, "-listener-cluster-address="+listens, "-cluster-addr="+reached, "-seal-key-file="+keyFile,
+		node := command.Process(binary, "server", fmt.Sprint("-node-id=n", i), "-bootstrap-expect=3", "-log-level=error",
+			"-storage-path="+home, "-seal-key-file="+keyFile,
+			"-listener-address="+address, "-listener-cluster-address="+listens, "-cluster-addr="+reached,
 			"-gossip-address="+gossip[i], "-gossip-retry-join="+strings.Join(gossip, ","), "-gossip-key-file="+keyFile)
 		ca, cert, key := s.Certificate(i)
 		if s.production {
@@ -120,7 +121,8 @@ func (l *leasehold) prepare(ctx context.Context) error {
 	}
 
 	var made client.Secret
-	if err := admin.Call(ctx, http.MethodPost, "auth/token/create", api.Fields{"policies": []string{"bench"}, "ttl": "24h"}, &made); err != nil {
+	token := api.Fields{"policies": []string{"bench"}, "ttl": "24h"}
+	if err := admin.Call(ctx, http.MethodPost, "auth/token/create", token, &made); err != nil {
 		return err
 	}
 	l.token = made.Auth.ClientToken

@@ -70,7 +70,8 @@ func (l *local) failovers(ctx context.Context, runs int, how string) error {
 		return err
 	}
 
-	fmt.Printf("%s of the leader to next acknowledged write, %d runs: median %s, p90 %s, max %s; %d acknowledged leases looked up, %d lost\n",
+	fmt.Printf(
+		"%s of the leader to next acknowledged write, %d runs: median %s, p90 %s, max %s; %d acknowledged leases looked up, %d lost\n",
 		how, runs, gaps.At(0.5), gaps.At(0.9), gaps.At(1), len(acknowledged), lost)
 	fmt.Printf("%d of %d calls failed, without retries\n", failed, failed+len(acknowledged))
 	if lost > 0 {

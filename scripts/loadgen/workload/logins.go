@@ -36,7 +36,8 @@ func defineLogins(flags *flag.FlagSet, t *target) command.Run {
 		pods := storm{Addresses: t.addresses, Namespace: t.config.Namespace, Timeout: t.config.Timeout, Mount: t.mount}
 		for i := range *count {
 			now := time.Now()
-			token, err := sign(key, fmt.Sprintf(`{"sub":"pod-%d","aud":"leasehold","iat":%d,"exp":%d}`, i, now.Unix(), now.Add(time.Hour).Unix()))
+			claims := fmt.Sprintf(`{"sub":"pod-%d","aud":"leasehold","iat":%d,"exp":%d}`, i, now.Unix(), now.Add(time.Hour).Unix())
+			token, err := sign(key, claims)
 			if err != nil {
 				return err
 			}
