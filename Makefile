@@ -22,7 +22,7 @@ test-integration: ## linters, race detector, full sizes, stock clients and real 
 test-system: ## containers, packages, browser, documents, upgrades, disk and network faults; needs root and Docker
 	scripts/test.sh system
 
-test-release: ## what only a release needs: hosts with systemd, other systems' builds, older upgrades, replay; needs root and Docker
+test-release: ## what only a release needs: hosts with systemd, other systems' builds, replay; needs root and Docker
 	scripts/test.sh release
 
 test-servers: ## the engines with current SQL servers, Redis, Valkey and RabbitMQ, migration tools and Patroni; needs root and Docker

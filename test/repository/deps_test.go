@@ -89,6 +89,8 @@ var allowedImports = map[string][]string{
 
 	"client": {"internal/attended", "internal/textfile/rawfile"},
 
+	"scripts/loadgen": {"client", "backend/engine/database/dbtest"},
+
 	"fsm":            {"internal/lease", "internal/policy", "internal/seal", "fsm"},
 	"fsm/command":    {},
 	"fsm/dueindex":   {"internal/lease", "fsm/ordered"},
@@ -332,7 +334,6 @@ var restricted = []struct {
 	{"go.etcd.io/bbolt", []string{"cluster"}},
 	{"github.com/labstack/echo", []string{"httpapi"}},
 	{"github.com/go-json-experiment/json", []string{"httpapi/jsoncodec"}},
-	{"github.com/go-faster/jx", []string{"internal/audit"}},
 	{"github.com/tidwall/btree", []string{"fsm/ordered", "fsm/prefixtree"}},
 	{"google.golang.org/protobuf", []string{"fsm"}},
 	{"github.com/hashicorp/hcl", []string{"internal/policy", "internal/config", "cmd/leasehold"}},
@@ -349,7 +350,9 @@ var restricted = []struct {
 	{"github.com/robfig/cron", []string{"backend/rotation"}},
 	{"filippo.io/edwards25519", []string{"backend/engine/database/mysql"}},
 	{"github.com/hashicorp/golang-lru", []string{"backend/engine/database/dialect"}},
-	{"github.com/jackc/pgx", []string{"backend/engine/database/postgres", "backend/engine/database/dbtest", "examples"}},
+	{"github.com/jackc/pgx", []string{
+		"backend/engine/database/postgres", "backend/engine/database/dbtest", "examples", "scripts/loadgen/compare",
+	}},
 	{"github.com/go-sql-driver/mysql", []string{"backend/engine/database/mysql", "backend/engine/database/dbtest"}},
 	{"github.com/redis/go-redis", []string{"backend/engine/database/redis", "backend/engine/database/dbtest"}},
 	{"github.com/aws", []string{"backend/engine/aws", "internal/awsconfig", "internal/keysource", "internal/backup/bucket"}},

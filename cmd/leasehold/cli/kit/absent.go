@@ -16,6 +16,7 @@ var AbsentCommands = map[string]string{
 	"transform":             "There is no engine of that type: Leasehold manages leases and does not process data.",
 	"transit":               "There is no engine of that type: Leasehold manages leases and does not process data.",
 	"auth help":             "\"leasehold login -help\" explains how to log in, and \"leasehold path-help auth/NAME\" describes a path.",
+	"operator unseal":       "A node unseals itself with the seal key: see docs/operate/seal-key.md.",
 	"operator migrate":      "Move data with a snapshot: \"leasehold operator raft snapshot save\" and \"restore\".",
 	"operator rekey":        "Each node reads the seal key from a file: see docs/operate/seal-key.md.",
 	"operator rotate":       "Each node reads the seal key from a file: see docs/operate/seal-key.md.",
