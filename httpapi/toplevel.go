@@ -26,7 +26,9 @@ const bufferedBody = 4 << 10
 // clientRoutes returns the handler for the connections of clients.
 func (s *Server) clientRoutes(cfg *Config) http.Handler {
 	e := echo.New()
-	add := func(path string, h http.Handler) { e.RouteNotFound(path, s.closeIfDue(joinWrites(echo.WrapHandler(h)))) }
+	add := func(path string, h http.Handler) {
+		e.RouteNotFound(path, s.closeIfDue(joinWrites(echo.WrapHandler(h))))
+	}
 
 	api := cfg.ProxyCertificate.before(s.api(false))
 	add("/*", api)
