@@ -1,6 +1,8 @@
 package cluster_test
 
 import (
+	"bytes"
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -8,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/health"
 )
@@ -145,6 +148,9 @@ func TestT30_TheOnlySurvivorOfAnOldClusterIsRecovered(t *testing.T) {
 		if got := levelOf(leader); got < feature.Floor {
 			t.Errorf("the survivor is ready at level %d, want at least %d", got, feature.Floor)
 		}
+		if !seen(leader, (*fsm.View).RestoreHold).IsRecovery() {
+			t.Error("the cluster has no hold")
+		}
 		if seen(leader, (*fsm.View).Identity).Recovery == "" {
 			t.Error("the state does not know of the recovery")
 		}
@@ -183,6 +189,32 @@ func TestT30_DataWithoutALevelIsRaisedToTheFloor(t *testing.T) {
 		}
 		if got := levelOf(leader); got != feature.Floor {
 			t.Errorf("the leader is ready at level %d, want %d", got, feature.Floor)
+		}
+	})
+}
+
+// Without the hold, the first leader would destroy the credentials of all leases whose renewals were lost.
+func TestTheRecoveryOfDataWithoutALevelBeginsAHold(t *testing.T) {
+	t.Parallel()
+	old := fsm.New()
+	if err := applyAll(old, initCommand()); err != nil {
+		t.Fatal(err)
+	}
+	old.HoldForRecovery("r1")
+
+	// The recovery writes a snapshot, from which the node starts.
+	var snapshot bytes.Buffer
+	recovered := fsm.New()
+	if err := errors.Join(old.Snapshot().Write(&snapshot), recovered.Restore(&snapshot)); err != nil {
+		t.Fatal(err)
+	}
+	if err := applyAll(recovered, &command.SetFeatureLevel{Level: feature.Floor}); err != nil {
+		t.Fatal(err)
+	}
+
+	recovered.Read(func(v *fsm.View) {
+		if !v.RestoreHold().IsRecovery() {
+			t.Errorf("got the hold %+v, want that of a recovery", v.RestoreHold())
 		}
 	})
 }

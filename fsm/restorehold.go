@@ -36,8 +36,7 @@ func (s *State) HoldForRecovery(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// Below the level of ReleaseHold there is no hold, because nobody could release it.
-	if c := s.core; !c.restoreHold.LostLeases() && c.level >= LevelOf(&command.ReleaseHold{}) {
+	if c := s.core; !c.restoreHold.LostLeases() {
 		c.restoreHold = &RestoreHold{Restore: id, Reason: recoveryReason, Since: c.now, SnapshotNow: c.now}
 	}
 }
