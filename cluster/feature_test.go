@@ -157,6 +157,19 @@ func TestANewClusterGetsItsLevelDespiteAHold(t *testing.T) {
 	})
 }
 
+func TestANewClusterGetsItsLevelDespiteAHoldAndALateFounder(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.HoldFeatureLevel = true }})
+		c.Isolate("n3")
+		leader := c.WaitLeader()
+		time.Sleep(10 * time.Second)
+
+		c.Heal()
+		c.Wait("the current level", func() bool { return levelOf(leader) == feature.Current })
+	})
+}
+
 // TestTheFeatureLevelWaitsForAMemberThatIsDown: n1 is lost after its upgrade. All nodes name it, and its removal is the way out.
 func TestTheFeatureLevelWaitsForAMemberThatIsDown(t *testing.T) {
 	t.Parallel()
