@@ -2,9 +2,13 @@ package kit
 
 import (
 	"errors"
+	"regexp"
 
 	"github.com/spf13/cobra"
 )
+
+// commandLike matches a word that may have been meant as a command.
+var commandLike = regexp.MustCompile(`^[\pL_-]{0,24}$`)
 
 // Group is the RunE of a command that only has subcommands. It runs only if none of them was named: it then prints the help, or reports the
 // unknown command.
@@ -17,6 +21,11 @@ func Group(cmd *cobra.Command, args []string) error {
 
 	if hint := absentHint(cmd.CommandPath(), args[0]); hint != "" {
 		return Usagef("Leasehold does not have Vault's command %s. %s", Quote(args[0]), hint)
+	}
+
+	// Any other word is not repeated, because it may be a secret, as in "auth TOKEN".
+	if !commandLike.MatchString(args[0]) {
+		return Usagef("Unknown command for %s.", Quote(cmd.CommandPath()))
 	}
 
 	message := "Unknown command " + Quote(args[0]) + " for " + Quote(cmd.CommandPath()) + "."
