@@ -155,7 +155,8 @@ func TestPromptIsNotShown(t *testing.T) {
 		{"a password and the end of input", "correct horse\x04\x04", `{"password":"correct horse"}`, "You are now authenticated", 0},
 		{"corrections", "wrong\x15correct mule\x17horsé\x7fe\r", `{"password":"correct horse"}`, "You are now authenticated", 0},
 		{"an interrupt", "correct\x03", "", "interrupted", 1},
-		{"a tab", "correct\t", "", "a tab cannot be typed here", 1},
+		{"a tab", "ann\tcorrect horse\r", "", "cannot be typed here", 1},
+		{"another encoding", "correct hors\xe9s\r", "", "cannot be typed here", 1},
 		{"nothing", "\n", "", "Nothing was typed", 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -3,12 +3,14 @@ package terminal
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"io"
 	"os"
 	"runtime"
+	"unicode/utf8"
 
 	"golang.org/x/term"
 )
@@ -105,29 +107,37 @@ func (t *TTY) ReadLine() (string, error) {
 
 // ReadHidden is ReadLine for a terminal on which Hide was called. For Ctrl-C it returns context.Canceled.
 func (t *TTY) ReadHidden() (string, error) {
-	return term.NewTerminal(hiddenKeys{t.Keyboard, io.Discard}, "").ReadPassword("")
+	keys := &hiddenKeys{keyboard: t.Keyboard, Writer: io.Discard}
+	line, err := term.NewTerminal(keys, "").ReadPassword("")
+
+	// The editor drops these without a word. They are refused only at the end of the line, or the shell would get the rest of a secret.
+	if err == nil && (bytes.ContainsRune(keys.typed, '\t') || !utf8.Valid(keys.typed)) {
+		return "", errors.New("a tab, or a character that is not in UTF-8, cannot be typed here: give the value in a file (KEY=@FILE)")
+	}
+	return line, err
 }
 
 // hiddenKeys is the keyboard as the line editor reads it, and a screen that shows nothing.
 type hiddenKeys struct {
 	keyboard io.Reader
 	io.Writer
+	typed []byte
 }
 
 const ctrlC, ctrlD = 0x03, 0x04
 
 // Read returns a single key, so that what is typed ahead is left for the next prompt.
-func (k hiddenKeys) Read(key []byte) (int, error) {
+func (k *hiddenKeys) Read(key []byte) (int, error) {
 	if n, err := k.keyboard.Read(key[:1]); n == 0 {
 		return 0, err
 	}
 
-	// The editor would take Ctrl-C for the end of the input, and would silently drop a tab.
+	k.typed = append(k.typed, key[0])
+
+	// The editor would take Ctrl-C for the end of the input.
 	switch key[0] {
 	case ctrlC:
 		return 0, context.Canceled
-	case '\t':
-		return 0, errors.New("a tab cannot be typed here: give the value in a file (KEY=@FILE)")
 	case ctrlD:
 		key[0] = '\r'
 	}
