@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -82,4 +83,18 @@ func TestUpdateKeepsOwnerModeAndLink(t *testing.T) {
 	if entries, _ := os.ReadDir(dir); len(entries) != 1 {
 		t.Errorf("got the files %v, want only the key", entries)
 	}
+}
+
+// Jobs that share a home directory store their tokens in one file.
+func TestSeveralWritersAtOnceAllSucceed(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "token")
+	var writers sync.WaitGroup
+	for range 20 {
+		writers.Go(func() {
+			if err := textfile.Write(path, []byte("a token")); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	writers.Wait()
 }

@@ -26,16 +26,17 @@ func Create(path string, text []byte) error {
 	})
 }
 
-// Write writes a file that only the caller can read, in the place of whatever has its name, even of a symbolic link.
-func Write(path string, text []byte) error { return write(path, text, nil, os.Rename) }
+// Write writes a file that only the caller can read, in the place of whatever has its name, even of a symbolic link. Unlike the other
+// functions, several processes may call it for one file at once: it leaves the temporary files of others alone.
+func Write(path string, text []byte) error { return publishText(path, text, nil, os.Rename) }
 
-// Replace is like Write, but follows a symbolic link.
+// Replace writes a file that only the caller can read, whether or not it exists. It follows a symbolic link.
 func Replace(path string, text []byte) error {
 	// If the path cannot be resolved, as when the file does not exist yet, it is used as it is.
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
-	return Write(path, text)
+	return write(path, text, nil, os.Rename)
 }
 
 // Update replaces the content of an existing file, and keeps its mode and who can use it: a node can still read what root has changed.
@@ -65,7 +66,7 @@ func Put(path string, text []byte) error {
 	}
 
 	if os.Geteuid() != 0 {
-		return Write(path, text)
+		return write(path, text, nil, os.Rename)
 	}
 	return write(path, text, private{dir}, os.Rename)
 }
@@ -75,14 +76,22 @@ type private struct{ fs.FileInfo }
 
 func (private) Mode() fs.FileMode { return 0o600 }
 
-// write fills a temporary file, and then calls publish to give it its name. Unless like is nil, the file gets the mode of like, and its
-// owner if necessary (see copyOwner); otherwise its mode is 0600. When write returns nil, the file is synced to disk.
+// write is publishText for a file with one writer at a time, which first removes what earlier writes have left.
 func write(path string, text []byte, like fs.FileInfo, publish func(temp, path string) error) error {
-	dir, prefix := filepath.Dir(path), "."+filepath.Base(path)+".unfinished-"
-	removeUnfinished(dir, prefix)
+	removeUnfinished(filepath.Dir(path), unfinishedPrefix(path))
+	return publishText(path, text, like, publish)
+}
+
+// unfinishedPrefix returns how the names of a file's temporary files begin.
+func unfinishedPrefix(path string) string { return "." + filepath.Base(path) + ".unfinished-" }
+
+// publishText fills a temporary file, and then calls publish to give it its name. Unless like is nil, the file gets the mode of like, and
+// its owner if necessary (see copyOwner); otherwise its mode is 0600. When it returns nil, the file is synced to disk.
+func publishText(path string, text []byte, like fs.FileInfo, publish func(temp, path string) error) error {
+	dir := filepath.Dir(path)
 
 	// The temporary name is removed in any case: after a failure, and after a link, which leaves it in place.
-	f, err := os.CreateTemp(dir, prefix)
+	f, err := os.CreateTemp(dir, unfinishedPrefix(path))
 	if err != nil {
 		return err
 	}
