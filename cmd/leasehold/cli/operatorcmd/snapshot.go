@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/durable"
 )
 
 func snapshotCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc, machine Machine) *cobra.Command {
@@ -91,6 +92,9 @@ func saveSnapshot(ctx context.Context, c *client.Client, out *kit.Output, name s
 	err = errors.Join(file.Sync(), file.Close())
 	if err == nil {
 		err = os.Rename(file.Name(), name)
+	}
+	if err == nil {
+		err = durable.SyncDir(filepath.Dir(name))
 	}
 	if err != nil {
 		return kit.Local(err, "saving the snapshot", "check whether the disk is full.")
