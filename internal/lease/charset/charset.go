@@ -27,10 +27,15 @@ const Mark = "\ufeff"
 // Decode returns data as UTF-8 without a byte-order mark. It must be in UTF-8, or in UTF-16 with a mark: no encoding is guessed. The error
 // names the line and the remedy, and shows none of the text.
 func Decode(data []byte) ([]byte, error) {
-	text, _, err := transform.Bytes(newDecoder(), data)
-	if err != nil {
-		return nil, err
+	// The decoder would copy plain UTF-8 too, and a node has no memory set aside for a second copy of a request's body.
+	text, isUTF8 := bytes.TrimPrefix(data, []byte(Mark)), utf8.Valid(data)
+	if !isUTF8 {
+		var err error
+		if text, _, err = transform.Bytes(newDecoder(), data); err != nil {
+			return nil, err
+		}
 	}
+
 	lineOf := func(at int) int { return 1 + bytes.Count(text[:at], []byte{'\n'}) }
 
 	if at := bytes.IndexByte(text, 0); at >= 0 {
@@ -39,7 +44,7 @@ func Decode(data []byte) ([]byte, error) {
 	}
 
 	// IndexRune finds both invalid UTF-8, which the decoder passes on, and the U+FFFD that it puts in place of broken UTF-16.
-	if !utf8.Valid(data) {
+	if !isUTF8 {
 		if at := bytes.IndexRune(text, utf8.RuneError); at >= 0 {
 			return nil, fmt.Errorf("is not in UTF-8: line %d has an invalid character: save it as UTF-8", lineOf(at))
 		}

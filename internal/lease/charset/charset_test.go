@@ -71,3 +71,10 @@ func TestEscape(t *testing.T) {
 		t.Errorf("JSON: got %q", got)
 	}
 }
+
+func TestPlainTextIsNotCopied(t *testing.T) {
+	data := []byte(`{"name":"Zoë"}`)
+	if text, err := charset.Decode(data); err != nil || &text[0] != &data[0] {
+		t.Errorf("got %q and %v, want the same bytes in the same memory", text, err)
+	}
+}
