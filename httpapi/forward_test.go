@@ -284,6 +284,9 @@ func TestS25_ARequestThatMayHaveArrivedIsNotSentAgain(t *testing.T) {
 			if err := shared.Shutdown(t.Context()); err != nil {
 				t.Error(err)
 			}
+
+			// The follower must have noticed that its idle connections are closed, or the next case would use one of them.
+			time.Sleep(time.Second)
 		}
 	})
 }
