@@ -221,12 +221,16 @@ run_tests() {
   finish_background
 }
 
-# These tests start the program thousands of times, which takes several times as long with the detector.
+# These tests start the program thousands of times, which takes several times as long with the detector. So only a release gets that.
 command_files() { test_files integration,system,race | grep '^\./cmd/'; }
 
 commands_with_detector() {
   command_files | CGO_ENABLED=1 run_files -tags=integration,system -timeout=30m -p=2 -parallel=3 "${detector[@]}"
 }
+
+system_command_files() { tagged_files system | grep '^\./cmd/'; }
+
+system_commands() { system_command_files | run_files -tags=system -timeout=30m -p=2 -parallel=3; }
 
 # The kernel may give all containers together no more CPU than one process outside them. Beside the nodes of other tests, theirs can then
 # stall for seconds.
@@ -269,15 +273,17 @@ compute_in_idle_time() {
 # The lists above divide the files. Tests that mostly wait run beside those that keep the processors busy:
 #
 #   1. all that are in no list
-#   2. command_files, beside nested_files
+#   2. system_command_files, beside nested_files
 #   3. container_files and then renewing_files, beside computing_files
 #   4. demo_files, alone
 system_tests() {
-  local listed=("$(command_files)" "$(nested_files)" "$(container_files)" "$(renewing_files)" "$(computing_files)" "$(demo_files)")
+  local listed=(
+    "$(system_command_files)" "$(nested_files)" "$(container_files)" "$(renewing_files)" "$(computing_files)" "$(demo_files)"
+  )
   run_tests system "$(tagged_files system | without "${listed[@]}")" 3
 
   beside "the web UI, and the module's other tests" in_nested_module
-  step "the command line with the race detector" commands_with_detector
+  step "the command line" system_commands
   finish_background
 
   beside "all that runs beside the containers" compute_in_idle_time
@@ -355,6 +361,7 @@ main() {
       step "each build tag by itself" compiles_with_each_tag
       step "scripts/peers" lint_peers ./...
       step "build" make -s build
+      step "the command line with the race detector" commands_with_detector
       step "tests of a release" release_tests
       step "replay of the simulation" replay
       ;;

@@ -178,7 +178,7 @@ func TestTheLongerCommandsRunAndReportEachOfTheirTests(t *testing.T) {
 			"TestBalancers", "TestBehind", "TestCommand", "TestCompose", "TestDemo", "TestEveryFault", "TestModel", "TestPackage",
 			"TestPods", "TestServices", "TestSystem", "TestUI",
 		}},
-		{"release", "", []string{"TestCompose", "TestOlder", "TestPackage"}},
+		{"release", "", []string{"TestCommand", "TestCompose", "TestOlder", "TestPackage"}},
 	} {
 		ran, out, err := makeTest(t, test.mode, "true", systemFiles())
 		if err == nil {
