@@ -5,6 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/auth/userpass"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -30,6 +32,27 @@ func TestT30_ANewFormOfDurationInAnAuditDeviceWaitsForItsLevel(t *testing.T) {
 
 		r.raiseToDurationForms()
 		want(t, "at the level", r.root("PUT", "sys/audit/s", device), 204)
+	})
+}
+
+// A member that cannot parse an option refuses every login at the mount.
+func TestT30_ANewFormOfDurationInALockoutWaitsForItsLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWith(t, lessortest.Options{FeatureLevel: feature.DurationForms - 1, Backends: []backend.Backend{userpass.New()}})
+		want(t, "whole days", r.root("POST", "sys/auth/staff", `{"type":"userpass","options":{"lockout_duration":"2d"}}`), 204)
+
+		writes := map[string]string{
+			"sys/auth/guests":     `{"type":"userpass","options":{"lockout_counter_reset":"1.5d"}}`,
+			"sys/auth/staff/tune": `{"options":{"lockout_duration":"1d12h"}}`,
+		}
+		for path, body := range writes {
+			says(t, path, r.root("POST", path, body), 503, "feature level 16")
+		}
+
+		r.raiseToDurationForms()
+		for path, body := range writes {
+			want(t, path, r.root("POST", path, body), 204)
+		}
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -49,6 +50,19 @@ type lockout struct {
 func (*Backend) CheckMount(options map[string]string) error {
 	_, err := readLockout(options)
 	return err
+}
+
+// optionsLevel returns the feature level that valid options need. They are stored as they were written, and a member below
+// feature.DurationForms reads days in them only if those are whole and stand alone.
+func optionsLevel(options map[string]string) uint32 {
+	for _, name := range []string{optionDuration, optionCounterReset} {
+		value := strings.TrimSpace(options[name])
+		wholeDays := strings.TrimLeft(value, "+0123456789") == "d"
+		if strings.Contains(value, "d") && !wholeDays {
+			return feature.DurationForms
+		}
+	}
+	return feature.Floor
 }
 
 // readLockout returns the rule that the options of a mount describe.
@@ -101,12 +115,6 @@ func readTime(to *time.Duration, name, value string) error {
 	d, err := field.ParseDuration(value)
 	if err != nil || d < MinLockout || d > MaxLockout {
 		return badOption(name, value, fmt.Sprintf("give a time from %v to %v, such as 15m", MinLockout, MaxLockout))
-	}
-
-	// An option is stored as it was written, and release 0.9.0 reads days in it only if they are whole and stand alone.
-	wholeDays := strings.TrimLeft(value, "+0123456789") == "d"
-	if strings.Contains(value, "d") && !wholeDays {
-		return badOption(name, value, fmt.Sprintf("write it without days, as %v", d))
 	}
 
 	*to = d

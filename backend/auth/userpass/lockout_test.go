@@ -113,7 +113,7 @@ func TestCheckMount(t *testing.T) {
 		nil, {"version": "1", "anything": "else"},
 		{"lockout_threshold": "", "lockout_duration": "", "lockout_counter_reset": "", "lockout_disable": ""},
 		{"lockout_threshold": "1", "lockout_duration": "1s", "lockout_counter_reset": "30d", "lockout_disable": "false"},
-		{"lockout_threshold": "1000"},
+		{"lockout_threshold": "1000", "lockout_duration": "1d12h", "lockout_counter_reset": "1.5d"},
 	} {
 		if err := userpass.New().CheckMount(good); err != nil {
 			t.Errorf("%v: %v", good, err)
@@ -126,8 +126,6 @@ func TestCheckMount(t *testing.T) {
 		{"lockout_threshold", "1001", `option lockout_threshold: "1001" is invalid`},
 		{"lockout_threshold", "five\n", `option lockout_threshold: "five" is invalid`},
 		{"lockout_duration", "0", `option lockout_duration: "0" is invalid: give a time from 1s to 720h0m0s, such as 15m`},
-		{"lockout_duration", "1d12h", `option lockout_duration: "1d12h" is invalid: write it without days, as 36h0m0s`},
-		{"lockout_duration", "1.5d", `option lockout_duration: "1.5d" is invalid: write it without days, as 36h0m0s`},
 		{"lockout_duration", "31d", `option lockout_duration: "31d" is invalid`},
 		{"lockout_counter_reset", "-5m", `option lockout_counter_reset: "-5m" is invalid`},
 		{"lockout_disable", "maybe", `option lockout_disable: "maybe" is invalid: give true or false`},

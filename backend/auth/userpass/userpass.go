@@ -48,7 +48,7 @@ func New() *Backend {
 // Spec declares the auth method.
 func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
-		Type: "userpass", CheckOptions: b.CheckMount, API: b, NormalizePath: b.NormalizePath, Exists: b.Exists,
+		Type: "userpass", CheckOptions: b.CheckMount, OptionsLevel: optionsLevel, API: b, NormalizePath: b.NormalizePath, Exists: b.Exists,
 		Auth: &backend.Auth{
 			Login: b.Login, Renew: b.RenewLogin, Role: b.LoginRole, RevokesOnDelete: true, FoldsDisplayNames: true, LocksOut: true,
 		},
