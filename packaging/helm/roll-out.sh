@@ -108,9 +108,6 @@ await_successor() {
   done
 
   waited=0
-  if ((${#old[@]} > 1)); then
-    sleep 30 # nodes of earlier releases find it only once DNS caches have expired
-  fi
 }
 
 replace_in_turn() {

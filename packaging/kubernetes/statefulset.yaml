@@ -10,7 +10,6 @@ spec:
   serviceName: leasehold-nodes
   replicas: 3
   podManagementPolicy: Parallel # no pod is ready before a majority runs
-  minReadySeconds: 30 # in a rolling update, nodes of earlier releases find a new pod only once DNS caches have expired
   updateStrategy:
     type: OnDelete
     rollingUpdate: null # removes an existing set's default, which is refused with OnDelete

@@ -11,7 +11,7 @@ import (
 
 // recordingKubectl prints what is deleted and evicted, and replaces that pod at once. CASE runs before each call, about the pod $n.
 const recordingKubectl = `
-sleep() { ((++round < 50)) || exit 1; ((slept += $1)); }
+sleep() { ((++round < 50)) || exit 1; }
 kubectl() {
   local n="" started=true successor=true allowed=1 refusal="" budget="disruption budget"
   [[ ! $* =~ leasehold-([0-9]) ]] || n=${BASH_REMATCH[1]}
@@ -26,7 +26,7 @@ kubectl() {
 }
 export -f kubectl sleep
 script=$(realpath "$0")
-cd "$1" && round=0 slept=0 "$script" leasehold 3>&1 >/dev/null || echo failed
+cd "$1" && round=0 "$script" leasehold 3>&1 >/dev/null || echo failed
 `
 
 // Helm continues after an object is refused. So where a policy forbids a budget of 0, it fails, but has stopped the two pods.
@@ -49,7 +49,6 @@ func TestRollOutScript(t *testing.T) {
 		"an unready pod is reached":             {`[[ $n == 2 || -e 2 ]] || refusal=$budget`, "evict 2 evict 0 evict 1"},
 		"a kubelet restarts":                    {`((round > 2)) || started=false refusal=$budget`, all},
 		"a restarting pod outlasts a bad image": {`successor=false; [[ ! -e 0 ]] || started=false refusal=$budget`, "evict 0 failed"},
-		"DNS caches expire between two pods":    {`((slept >= 30 * n)) || refusal=Forbidden`, all},
 		"there is no budget":                    {`allowed=""`, "failed"},
 		"a pod is missing":                      {`[[ $n != 1 ]] || return 0`, "evict 0 evict 2"},
 		"the API fails for a while":             {`((round > 1)) || return 1; ((round > 3)) || refusal=InternalError`, all},

@@ -27,7 +27,6 @@ spec:
   serviceName: leasehold-nodes
   replicas: {{ .Values.replicaCount }}
   podManagementPolicy: Parallel # no pod is ready before a majority runs
-  minReadySeconds: 30 # in a rolling update, nodes of earlier releases find a new pod only once DNS caches have expired
   updateStrategy:
     type: {{ .Values.updateStrategy.type }}
     {{- if eq .Values.updateStrategy.type "OnDelete" }}
