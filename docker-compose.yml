@@ -53,13 +53,11 @@ x-environment: &environment
   VAULT_CACERT: /run/leasehold/tls/ca.pem
 
 services:
-  # Creates the files that are missing in .compose, prints how to connect, and exits. A variable selects this instead of a command,
-  # so that an older image, which cannot create keys, prints its version and lets the nodes start with the keys that exist.
+  # Creates the files that are missing in .compose, prints how to connect, and exits. LEASEHOLD_COMPOSE_KEYS selects this.
   keys:
     <<: *container
     build: *build
     container_name: leasehold-keys
-    command: [version]
     environment:
       LEASEHOLD_COMPOSE_KEYS: /clone
       N1_PORT: ${N1_PORT:-8210}
@@ -72,9 +70,6 @@ services:
     volumes:
       - ./.compose:/clone/.compose
       - ./docker-compose.yml:/clone/docker-compose.yml:ro
-      # A new volume gets the owner of the image's directory at which it is mounted. An older image has no /var/backups/leasehold,
-      # and its nodes would not start with a volume that belongs to root. Every image has this directory.
-      - backups:/var/log/leasehold
   n1:
     <<: *node
     hostname: n1

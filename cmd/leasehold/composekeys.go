@@ -14,8 +14,7 @@ import (
 )
 
 // composeKeysVariable names a clone of the repository. If it is set, the program creates the keys for the clone's docker-compose.yml
-// and ignores its arguments. Only that file and scripts/image.sh set it. It is not a subcommand, because the compose file must also
-// work with images that do not know it.
+// and ignores its arguments. Only that file and scripts/image.sh set it, so it is no subcommand.
 const composeKeysVariable = "LEASEHOLD_COMPOSE_KEYS"
 
 // createComposeKeys creates the missing keys, prints how to connect, and returns the exit code.
