@@ -9,8 +9,8 @@
 #   starved    the nodes run with nice 10 beside N busy processes (2)
 #   snapshots  every node writes a snapshot of a million leases every 10 to 20 s
 #
-# OLD and NEW are binaries or commits: bcabe7e and HEAD by default. Each has a new cluster for each condition, with a light load. They
-# take turns, or run at the same time with -together. "early" counts the elections that began before raft's time-out. The ports begin
+# OLD and NEW are binaries or commits: the last release and HEAD by default. Each has a new cluster for each condition, with a light load.
+# They take turns, or run at the same time with -together. "early" counts the elections that began before raft's time-out. The ports begin
 # with LEASEHOLD_CLUSTER_PORTS (89) and the next number.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -30,7 +30,8 @@ done
 work=$(mktemp -d)
 trap 'wait; rm -rf "$work"' EXIT
 source "$root/scripts/provide.sh"
-provide old "${1:-bcabe7e}"
+old=${1:-$(cat "$root/scripts/upgrade-from")}
+provide old "$old"
 provide new "${2:-HEAD}"
 cd "$root/test/failover"
 go test -tags=faults -c -o "$work/count" .
@@ -42,7 +43,7 @@ count() {
   printf '%-10s %s  %s\n' "$1" "$2" "$(sed -nE 's/^Benchmark\S+\s+1\s+//; /elections/{s/\.0+ / /g; s/\s*\t\s*/, /g; p}' "$work/$2.out")"
 }
 
-echo "old: ${1:-bcabe7e}, new: ${2:-HEAD}; $length each; $(nproc) cores, load $(cut -d' ' -f1 /proc/loadavg)"
+echo "old: $old, new: ${2:-HEAD}; $length each; $(nproc) cores, load $(cut -d' ' -f1 /proc/loadavg)"
 for condition in ${only//,/ }; do
   count "$condition" old "$ports" &
   old=$!
