@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/duration"
 )
 
 // Count defines a flag for a number of at least 1.
@@ -16,7 +18,16 @@ func Count(flags *flag.FlagSet, name string, value int, usage string) *int {
 
 // Length defines a flag for a duration above 0.
 func Length(flags *flag.FlagSet, name string, value time.Duration, usage string) *time.Duration {
-	return positive(flags, name, value, usage, time.ParseDuration)
+	return positive(flags, name, value, usage, duration.Parse)
+}
+
+// Duration defines a flag for a duration that may be 0, and stores it in to.
+func Duration(flags *flag.FlagSet, to *time.Duration, name string, value time.Duration, usage string) {
+	*to = value
+	flags.Func(name, fmt.Sprintf("%s (default %v)", usage, value), func(text string) (err error) {
+		*to, err = duration.Parse(text)
+		return err
+	})
 }
 
 func positive[T int | time.Duration](flags *flag.FlagSet, name string, value T, usage string, parse func(string) (T, error)) *T {

@@ -66,7 +66,7 @@ func (s *Setting) productionFlag(flags *flag.FlagSet) {
 
 // delayFlag defines -delay.
 func (s *Setting) delayFlag(flags *flag.FlagSet) {
-	flags.DurationVar(&s.delay, "delay", 0, "added to a round trip between two nodes")
+	command.Duration(flags, &s.delay, "delay", 0, "added to a round trip between two nodes")
 }
 
 // againstFlag defines -against.

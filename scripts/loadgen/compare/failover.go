@@ -27,7 +27,7 @@ type freezable struct {
 
 func defineFailover(flags *flag.FlagSet, s *Setting) command.Run {
 	rounds := command.Count(flags, "rounds", 10, "how often each leader is frozen")
-	undisturbed := flags.Duration("settle", 3*time.Second, "how long a cluster works undisturbed before that")
+	undisturbed := command.Length(flags, "settle", 3*time.Second, "how long a cluster works undisturbed before that")
 	s.productionFlag(flags)
 	s.delayFlag(flags)
 	s.audit = true

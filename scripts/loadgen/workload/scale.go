@@ -40,7 +40,7 @@ func defineScale(flags *flag.FlagSet, t *target) command.Run {
 	s := &scale{local: defineLocal(flags, t)}
 	leases := command.Count(flags, "leases", 1_000_000, "how many")
 	flags.IntVar(&s.data, "data", 100, "bytes of data in each lease")
-	flags.DurationVar(&s.rest, "rest", time.Minute, "time without requests before memory is measured")
+	command.Duration(flags, &s.rest, "rest", time.Minute, "time without requests before memory is measured")
 
 	return func(ctx context.Context) error {
 		if s.data != 0 && s.data < len(emptyData) {

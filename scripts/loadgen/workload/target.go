@@ -34,7 +34,7 @@ func onTarget(define func(*flag.FlagSet, *target) command.Run) func(*flag.FlagSe
 		pids := command.List(flags, "pid", "process IDs of the nodes on this machine, to show their CPU time")
 		flags.StringVar(&t.config.Token, "token", "", "the token, in place of VAULT_TOKEN")
 		flags.StringVar(&t.config.Namespace, "namespace", "", "the namespace, in place of VAULT_NAMESPACE")
-		flags.DurationVar(&t.config.Timeout, "request-timeout", 30*time.Second, "timeout of one request")
+		command.Duration(flags, &t.config.Timeout, "request-timeout", 30*time.Second, "timeout of one request")
 		flags.StringVar(&t.mount, "mount", "bench", "path of the mount to use")
 		run := define(flags, t)
 
