@@ -157,7 +157,8 @@ func TestANewClusterGetsItsLevelDespiteAHold(t *testing.T) {
 	})
 }
 
-func TestANewClusterGetsItsLevelDespiteAHoldAndALateFounder(t *testing.T) {
+// Such a cluster has served at the floor, so it can be rolled back like any other.
+func TestAHoldAppliesToANewClusterWithALateFounder(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.HoldFeatureLevel = true }})
@@ -166,7 +167,10 @@ func TestANewClusterGetsItsLevelDespiteAHoldAndALateFounder(t *testing.T) {
 		time.Sleep(10 * time.Second)
 
 		c.Heal()
-		c.Wait("the current level", func() bool { return levelOf(leader) == feature.Current })
+		time.Sleep(30 * time.Second)
+		if got := levelOf(leader); got != feature.Floor {
+			t.Errorf("got the level %d, want it held at %d", got, feature.Floor)
+		}
 	})
 }
 
