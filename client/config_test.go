@@ -118,6 +118,11 @@ func TestTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	// A binary file beside it does not spoil the directory.
+	if err := os.WriteFile(filepath.Join(dir, "truststore.jks"), []byte("\xfe\xed\xfe\xed\x00\x00\x00\x02"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
 	for name, test := range map[string]struct {
 		tls client.TLSConfig
 		ok  bool

@@ -83,9 +83,9 @@ func (t TLSConfig) authorities() ([]byte, error) {
 	// The result is not nil even for an empty directory, which must not make the client trust the system's authorities.
 	all := []byte{}
 	for _, name := range names {
-		// Directories within CAPath are skipped, also those behind a link, as in a Kubernetes volume.
+		// CAPath may hold other things too: a Java trust store, or the directories of a Kubernetes volume, also behind a link.
 		pem, err := rawfile.ReadASCII(name, maxPEMFile)
-		if t.CACert == "" && isDirectory(name) {
+		if t.CACert == "" && (errors.Is(err, rawfile.ErrBinary) || isDirectory(name)) {
 			continue
 		}
 		if err != nil {
