@@ -3,12 +3,13 @@ package durable
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"runtime"
 )
 
 // SyncDir returns once the files that were created, renamed or removed in a directory are recorded on disk. It does not sync their
-// contents. On Windows it does nothing.
+// contents. It does nothing where that is impossible: on Windows, and in a directory that the caller may write but not read.
 func SyncDir(path string) error {
 	// Windows cannot sync a directory.
 	if runtime.GOOS == "windows" {
@@ -16,6 +17,9 @@ func SyncDir(path string) error {
 	}
 
 	dir, err := os.Open(path)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
