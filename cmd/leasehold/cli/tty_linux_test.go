@@ -154,9 +154,12 @@ func TestPromptIsNotShown(t *testing.T) {
 		{"a password", "correct horse\n", `{"password":"correct horse"}`, "You are now authenticated", 0},
 		{"a password and the end of input", "correct horse\x04\x04", `{"password":"correct horse"}`, "You are now authenticated", 0},
 		{"corrections", "wrong\x15correct mule\x17horsé\x7fe\r", `{"password":"correct horse"}`, "You are now authenticated", 0},
+		{"an arrow", "correct hore\x1b[Ds\r", `{"password":"correct horse"}`, "You are now authenticated", 0},
 		{"an interrupt", "correct\x03", "", "interrupted", 1},
 		{"a tab", "ann\tcorrect horse\r", "", "cannot be typed here", 1},
 		{"another encoding", "correct hors\xe9s\r", "", "cannot be typed here", 1},
+		{"a stray Esc", "\x1b2024-correct horse\r", "", "cannot be typed here", 1},
+		{"too much", strings.Repeat("x", 5000) + "\r", "", "cannot be typed here", 1},
 		{"nothing", "\n", "", "Nothing was typed", 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -109,13 +109,26 @@ func (t *TTY) ReadLine() (string, error) {
 func (t *TTY) ReadHidden() (string, error) {
 	keys := &hiddenKeys{keyboard: t.Keyboard, Writer: io.Discard}
 	line, err := term.NewTerminal(keys, "").ReadPassword("")
+	if err != nil {
+		return "", err
+	}
 
 	// The editor drops these without a word. They are refused only at the end of the line, or the shell would get the rest of a secret.
-	if err == nil && (bytes.ContainsRune(keys.typed, '\t') || !utf8.Valid(keys.typed)) {
-		return "", errors.New("a tab, or a character that is not in UTF-8, cannot be typed here: give the value in a file (KEY=@FILE)")
+	// Esc with a bracket comes from a key such as an arrow, which the editor obeys.
+	hasStrayEsc := bytes.Count(keys.typed, []byte("\x1b")) > bytes.Count(keys.typed, []byte("\x1b["))
+	switch {
+	case bytes.ContainsRune(keys.typed, '\t'), hasStrayEsc, !utf8.Valid(keys.typed):
+		return "", errors.New("a tab, Esc, or a character that is not in UTF-8 cannot be typed here: " + giveAFile)
+	case utf8.RuneCountInString(line) >= editorLimit:
+		return "", errors.New("so long a value cannot be typed here: " + giveAFile)
 	}
-	return line, err
+	return line, nil
 }
+
+// editorLimit is the number of characters after which the line editor ignores further ones.
+const editorLimit = 4096
+
+const giveAFile = "give the value in a file (KEY=@FILE)"
 
 // hiddenKeys is the keyboard as the line editor reads it, and a screen that shows nothing.
 type hiddenKeys struct {
