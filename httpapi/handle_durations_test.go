@@ -70,6 +70,19 @@ func TestT30_ANewFormOfDurationInAPolicyWaitsForItsLevel(t *testing.T) {
 			says(t, ttl, r.root("PUT", "sys/policies/acl/courier", limit(ttl)), 503, "feature level 16")
 		}
 
+		// An older member would compare such a value as text, and so let a denied duration pass.
+		for _, kind := range []string{"allowed_parameters", "denied_parameters"} {
+			restrict := func(ttl string) string {
+				return policyBody(`path "auth/token/create" {` + "\ncapabilities = [\"update\"]\n" + kind + ` = {"ttl" = ["` + ttl + `"]}` + "\n}")
+			}
+			for _, ttl := range []string{"36h", "2d", "1d12h", "default"} {
+				want(t, kind+" "+ttl, r.root("PUT", "sys/policies/acl/issuer", restrict(ttl)), 204)
+			}
+			for _, ttl := range []string{"1.5d", "12h1d"} {
+				says(t, kind+" "+ttl, r.root("PUT", "sys/policies/acl/issuer", restrict(ttl)), 503, "feature level 16")
+			}
+		}
+
 		r.raiseToDurationForms()
 		want(t, "a day", r.root("PUT", "sys/policies/acl/courier", limit(`"1d"`)), 204)
 

@@ -84,6 +84,19 @@ func IsBasic(text string) bool {
 	return notInteger == nil || notGo == nil
 }
 
+// wholeDaysFirst matches a duration that begins with its only days, and has no fraction of them.
+var wholeDaysFirst = regexp.MustCompile(`^[+-]?\d+d[^d]*$`)
+
+// HasOddDays reports whether text is a duration with a fraction of days, or with days behind another unit. Below feature.DurationForms,
+// members read no such form in any place.
+func HasOddDays(text string) bool {
+	if !strings.Contains(text, "d") || wholeDaysFirst.MatchString(text) {
+		return false
+	}
+	_, err := Parse(text)
+	return err == nil
+}
+
 // maxExact is the limit up to which a float64 represents every whole number exactly.
 const maxExact = 1 << 53
 

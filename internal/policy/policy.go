@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/duration"
 )
 
 // Policy is a parsed policy. It is immutable after Parse, which leaves Allow to the caller.
@@ -54,7 +56,21 @@ func Parse(name, text string) (*Policy, error) {
 
 // HasBasicDurations reports whether all durations of the policy have a form that members below feature.DurationForms can read.
 func (p *Policy) HasBasicDurations() bool {
-	return !slices.ContainsFunc(p.Rules, func(r Rule) bool { return r.extendedDuration })
+	return !slices.ContainsFunc(p.Rules, func(r Rule) bool {
+		return r.extendedDuration || hasOddDays(r.Allowed) || hasOddDays(r.Denied)
+	})
+}
+
+// hasOddDays reports whether a value in a rule's parameters is a duration that an older member would compare as mere text.
+func hasOddDays(parameters map[string][]any) bool {
+	for _, values := range parameters {
+		for _, value := range values {
+			if text, ok := value.(string); ok && duration.HasOddDays(text) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // addItem applies one item of the top level of a policy.
