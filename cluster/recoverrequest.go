@@ -51,7 +51,8 @@ func RequestRecovery(ctx context.Context, dir string, members []string, now time
 		return nil, err
 	}
 	if !found || id.Status == disk.StatusEmpty {
-		return nil, fmt.Errorf("%s has no data of a cluster: run the command on a node that has kept its data", dir)
+		return nil, fmt.Errorf("%s has no data of a cluster that this release knows of: "+
+			"run the command on a node that has kept its data, and has been started with this release", dir)
 	}
 
 	if len(members) == 0 {

@@ -7,7 +7,9 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-var errBelowFloor = &lease.Error{Code: lease.Unavailable, Message: health.UpgradeUnfinished.Summary()}
+var errBelowFloor = &lease.Error{
+	Code: lease.Unavailable, Message: health.UpgradeUnfinished.Summary(), Hint: "again when the upgrade is finished",
+}
 
 // awaitFloor refuses a call while the cluster is below feature.Floor. This node must not serve such a state, and must not forward the call
 // either: the leader may run a release that would ignore some of its parameters.

@@ -40,7 +40,7 @@ func Decode(data []byte) ([]byte, error) {
 
 	if at := bytes.IndexByte(text, 0); at >= 0 {
 		return nil, fmt.Errorf("is not in UTF-8: line %d has a zero byte, as in binary data, UTF-32, or UTF-16 without a byte-order mark: "+
-			"save it as UTF-8", lineOf(at))
+			"save it as UTF-8, a certificate as PEM, and other binary data in base64", lineOf(at))
 	}
 
 	// IndexRune finds both invalid UTF-8, which the decoder passes on, and the U+FFFD that it puts in place of broken UTF-16.

@@ -16,6 +16,8 @@ var AbsentCommands = map[string]string{
 	"transform":             "There is no engine of that type: Leasehold manages leases and does not process data.",
 	"transit":               "There is no engine of that type: Leasehold manages leases and does not process data.",
 	"auth help":             "\"leasehold login -help\" explains how to log in, and \"leasehold path-help auth/NAME\" describes a path.",
+	"operator seal":         "Stop the nodes instead: each unseals itself with the seal key, see docs/operate/seal-key.md.",
+	"operator key-status":   "Each node reads the seal key from a file: see docs/operate/seal-key.md.",
 	"operator unseal":       "A node unseals itself with the seal key: see docs/operate/seal-key.md.",
 	"operator migrate":      "Move data with a snapshot: \"leasehold operator raft snapshot save\" and \"restore\".",
 	"operator rekey":        "Each node reads the seal key from a file: see docs/operate/seal-key.md.",
