@@ -16,13 +16,13 @@ test: ## the short tests of every package, and a failover of three real nodes; i
 	@scripts/need-linux.sh "make test"
 	@scripts/test.sh short
 
-test-integration: ## linters, race detector, full sizes, stock clients and real targets; installs Debian packages
+test-integration: ## linters, race detector, stock clients and real targets; installs Debian packages
 	scripts/test.sh integration
 
-test-system: ## containers, packages, browser, documents, upgrades, disk and network faults; needs root and Docker
+test-system: ## containers, browser, documents, upgrades, disk and network faults; needs root and Docker
 	scripts/test.sh system
 
-test-release: ## what only a release needs: hosts with systemd, other systems' builds, replay; needs root and Docker
+test-release: ## what only a release needs: full sizes, packages, hosts with systemd, other systems' builds, replay; needs root and Docker
 	scripts/test.sh release
 
 test-servers: ## the engines with current SQL servers, Redis, Valkey and RabbitMQ, migration tools and Patroni; needs root and Docker

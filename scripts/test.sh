@@ -140,8 +140,8 @@ name_the_other_commands() {
   cat <<'END'
 
 These were the short tests. Two more commands install Debian packages, and add:
-  make test-integration   linters, the race detector, all seeds and full sizes, stock clients, real databases
-  make test-system        containers, packages, a browser, the manual, upgrades, disk and network faults; needs root and Docker
+  make test-integration   linters, the race detector, stock clients, real databases
+  make test-system        containers, a browser, the manual, upgrades, disk and network faults; needs root and Docker
 END
 }
 
@@ -205,28 +205,46 @@ run_files_here() {
   go_test -run="^($names)\$" "$@" $packages
 }
 
-# run_tests TAG FILES N: runs the tests in FILES with the race detector, and beside them those in which it could find nothing: those
-# that drive other processes, and those in files marked !race. Of these, N packages run at a time. The tests below cmd/ get the detector
-# in commands_with_detector.
-run_tests() {
-  local tag=$1 files=$2 at_once=$3 raced=""
+# raced_files TAG FILES: lists those of FILES in which the race detector can find something. It cannot in tests that drive other
+# processes, or in files marked !race. The tests below cmd/ get the detector in commands_with_detector.
+raced_files() {
   if command -v "$(go env CC)" >/dev/null; then
-    raced=$(comm -12 <(echo "$files") <(test_files "$tag,race") | without "$(driving_processes <<<"$files")")
+    comm -12 <(echo "$2") <(test_files "$1,race") | without "$(driving_processes <<<"$2")"
   else
-    not_run "the race detector, which needs a C compiler"
+    not_run "the race detector, which needs a C compiler" >&2
   fi
+}
+
+with_detector() { CGO_ENABLED=1 run_files -timeout=30m -p=2 -parallel=3 "${detector[@]}" "$@"; }
+
+# run_tests TAG FILES N: runs the tests in FILES with the race detector, and beside them those in which it could find nothing. Of these,
+# N packages run at a time.
+run_tests() {
+  local tag=$1 files=$2 at_once=$3 raced
+  raced=$(raced_files "$tag" "$files")
   beside "tests without the race detector" run_files -tags="$tag" -timeout=30m -p="$at_once" -parallel=3 \
     <<<"$(without "$raced" <<<"$files")"
-  CGO_ENABLED=1 step "tests with the race detector" run_files -tags="$tag" -timeout=30m -p=2 -parallel=3 "${detector[@]}" <<<"$raced"
+  step "tests with the race detector" with_detector -tags="$tag" <<<"$raced"
   finish_background
+}
+
+# integration_tests TAG: the tests with real servers mostly wait, so the short tests get the race detector beside them. The detector
+# together with real servers or full sizes takes several times as long, and is left to full_sizes.
+integration_tests() {
+  beside "tests with real programs" run_files -tags="$1" -timeout=30m -p=2 -parallel=3 <<<"$(tagged_files "$1")"
+  step "short tests with the race detector" with_detector -short <<<"$(raced_files "" "$(all_files "")")"
+  finish_background
+}
+
+# full_sizes runs the tests that "make test" and "make test-integration" have run with fewer seeds or without the race detector.
+full_sizes() {
+  run_tests integration "$(all_files integration | without "$(repeated_files)" "$(tagged_files integration | driving_processes)")" 2
 }
 
 # These tests start the program thousands of times, which takes several times as long with the detector. So only a release gets that.
 command_files() { test_files integration,system,race | grep '^\./cmd/'; }
 
-commands_with_detector() {
-  command_files | CGO_ENABLED=1 run_files -tags=integration,system -timeout=30m -p=2 -parallel=3 "${detector[@]}"
-}
+commands_with_detector() { command_files | with_detector -tags=integration,system; }
 
 system_command_files() { tagged_files system | grep '^\./cmd/'; }
 
@@ -297,10 +315,10 @@ system_tests() {
   step "fuzzing with a fixed seed" scripts/fuzz.sh 2s 1
 }
 
-# Besides the tests with the tag release, these are the ones that build packages and images: this time with the Go of releases.
+# Besides the tests with the tag release, these are the ones that build images: this time with the Go of releases.
 release_files() {
   all_files system,release | without "$(all_files system)"
-  tagged_files system | grep -E '^\./test/(compose/|packaging/release_test)'
+  tagged_files system | grep -E '^\./test/compose/'
 }
 
 # One package runs at a time, because one of them has containers.
@@ -313,7 +331,7 @@ long_runs() {
   export LEASEHOLD_SEED=${LEASEHOLD_SEED:-random}
   LEASEHOLD_KILLS=100 step "long tests" run_files -tags=faults -timeout=3h -p=1 < <(tagged_files faults)
   step "new seeds" go test -tags=integration,system -count=1 -timeout=60m ./test/sim ./fsm ./cluster ./backend/...
-  LEASEHOLD_LIVES=20 step "lives of a cluster" go test -tags=system -count=1 -timeout=2h -run=TestTheLifeOfACluster ./test/docs
+  LEASEHOLD_LIVES=20 step "lives of a cluster" go test -tags=system,release -count=1 -timeout=2h -run=TestTheLifeOfACluster ./test/docs
   step "replay of the simulation" scripts/simulate.sh replay
   LEASEHOLD_SIM_RUNS=1000 step "the simulation" scripts/simulate.sh
   LEASEHOLD_KILLS=100 LEASEHOLD_RESTARTS=20 LEASEHOLD_ROTATIONS=500 LEASEHOLD_FAULTS=20 \
@@ -348,7 +366,7 @@ main() {
       step "the load generator's clients of etcd" lint_peers ./etcd
       [[ -z "$tag" ]] || step "ESLint, ShellCheck and Pyflakes" scripts/lint-scripts.sh
       step "build" make -s build
-      run_tests "$tag" "$(all_files "$tag" | without "$(repeated_files)")" 2
+      integration_tests "$tag"
       ;;
     system)
       prepare_system system
@@ -361,6 +379,7 @@ main() {
       step "each build tag by itself" compiles_with_each_tag
       step "scripts/peers" lint_peers ./...
       step "build" make -s build
+      full_sizes
       step "the command line with the race detector" commands_with_detector
       step "tests of a release" release_tests
       step "replay of the simulation" replay

@@ -29,7 +29,8 @@ trap 'rm -r "$results"' EXIT
 # step NAME ARGUMENT...: runs "go test" with the servers of the current suite, and records the result.
 step() {
   local result=ok
-  scripts/servers/inside.sh "$folder/$suite" go test -tags=integration,system,servers -count=1 -timeout=30m -parallel=3 "${@:2}" 2>&1 |
+  scripts/servers/inside.sh "$folder/$suite" go test -tags=integration,system,release,servers -count=1 -timeout=30m -parallel=3 \
+    "${@:2}" 2>&1 |
     sed -uE "/no test files|^=== |^ +--- PASS/d; s/^/$suite, $1: /" || result=FAILED
   printf '  %-8s%s\n' "$result" "$1" >>"$results/$suite"
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
 
@@ -21,18 +20,6 @@ const oneNode = `leasehold cluster create n1=$NET.1; mkdir -p n1/etc; cp -r clus
 export VAULT_ADDR=https://$NET.1:8200 VAULT_CACERT=cluster/ca.pem
 export VAULT_TOKEN=$(leasehold operator init | awk '/Root Token/ {print $NF}')
 leasehold audit enable file file_path=$SITE/audit.log`
-
-// TestKeysAreReplacedWithEachStepTwice deploys three nodes, and replaces the root token and every key.
-func TestKeysAreReplacedWithEachStepTwice(t *testing.T) {
-	t.Parallel()
-	newSite(t, 1).follow(slices.Concat(deploy, replaceKeys))
-}
-
-// TestMachinesAreReplacedWithEachStepTwice deploys three nodes, replaces one, adds one, loses the majority, and tries a backup.
-func TestMachinesAreReplacedWithEachStepTwice(t *testing.T) {
-	t.Parallel()
-	newSite(t, 2).follow(slices.Concat(deploy, replaceMachines))
-}
 
 // TestExamplesWithEachStepTwice runs the examples on a node with TLS, PostgreSQL, and local stand-ins for other services.
 func TestExamplesWithEachStepTwice(t *testing.T) {

@@ -97,12 +97,25 @@ func makeTest(t *testing.T, mode, ci string, other map[string]string) (ran []str
 	return ran, string(out), err
 }
 
-// TestNested is left out, because it would get neither the race detector nor a larger size than in "make test".
+// Of the tests of "make test", only those in which the race detector can find something run again.
 func TestMakeTestRunsTestsByTheirTags(t *testing.T) {
 	ran, out, err := makeTest(t, "integration", "true", nil)
-	want := []string{"TestIntegration", "TestNestedIntegration", "TestNoRace", "TestPlain", "TestRace", "TestSized"}
+	want := []string{"TestIntegration", "TestNestedIntegration", "TestPlain", "TestRace"}
 	if err != nil || !slices.Equal(ran, want) {
 		t.Errorf("got %v and the error %v, want %v:\n%s", ran, err, want, out)
+	}
+}
+
+// fullSized are the tests of tinyModule that gain from a run with their full sizes or the race detector.
+var fullSized = []string{"TestNoRace", "TestPlain", "TestRace", "TestSized"}
+
+func TestAReleaseGetsFullSizesAndRealServersWithTheRaceDetector(t *testing.T) {
+	ran, out, _ := makeTest(t, "release", "true", map[string]string{
+		"a/plain_test.go":  tinyTest("", "TestPlain", `if testing.Short() { os.Remove(os.Getenv("RAN") + "/TestPlain") }`),
+		"a/server_test.go": tinyTest("//go:build integration && race", "TestWithAServer", ""),
+	})
+	if want := append(slices.Clone(fullSized), "TestWithAServer"); !slices.Equal(ran, want) {
+		t.Errorf("got %v, want %v:\n%s", ran, want, out)
 	}
 }
 
@@ -158,7 +171,6 @@ func systemFiles() map[string]string {
 		"test/interop/workloads/pods_test.go": "TestPods",
 		"test/packaging/balance_test.go":      "TestBalancers",
 		"test/packaging/behind_test.go":       "TestBehind",
-		"test/packaging/release_test.go":      "TestPackage",
 		"test/services/events_test.go":        "TestServices",
 		"test/sim/every_test.go":              "TestEveryFault",
 	} {
@@ -175,12 +187,13 @@ func TestTheLongerCommandsRunAndReportEachOfTheirTests(t *testing.T) {
 		want            []string
 	}{
 		{"system", "local", []string{
-			"TestBalancers", "TestBehind", "TestCommand", "TestCompose", "TestDemo", "TestEveryFault", "TestModel", "TestPackage",
+			"TestBalancers", "TestBehind", "TestCommand", "TestCompose", "TestDemo", "TestEveryFault", "TestModel",
 			"TestPods", "TestServices", "TestSystem", "TestUI",
 		}},
-		{"release", "", []string{"TestCommand", "TestCompose", "TestOlder", "TestPackage"}},
+		{"release", "", []string{"TestCommand", "TestCompose", "TestOlder"}},
 	} {
 		ran, out, err := makeTest(t, test.mode, "true", systemFiles())
+		ran = slices.DeleteFunc(ran, func(name string) bool { return slices.Contains(fullSized, name) && test.mode == "release" })
 		if err == nil {
 			t.Errorf("%s: got success, want a failure:\n%s", test.mode, out)
 		}
@@ -204,7 +217,7 @@ func TestMakeTestSaysWhatItCouldNotRun(t *testing.T) {
 	cannotInstall := map[string]string{"scripts/deps.sh": "#!/bin/sh\n[ $1 = -missing ] && echo redis-server\n"}
 	for ci, fails := range map[string]bool{"": false, "true": true} {
 		ran, out, err := makeTest(t, "integration", ci, cannotInstall)
-		if want := []string{"TestNoRace", "TestPlain", "TestRace", "TestSized"}; !slices.Equal(ran, want) {
+		if want := []string{"TestPlain", "TestRace"}; !slices.Equal(ran, want) {
 			t.Errorf("CI=%s: ran %v, want %v:\n%s", ci, ran, want, out)
 		}
 		if (err != nil) != fails {
