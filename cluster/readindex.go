@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/peer"
+	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -26,6 +27,7 @@ var errShortCall = lease.Errorf(lease.Invalid, "a call between nodes has the wro
 type readPoint struct {
 	index uint64
 	now   lease.Time
+	term  uint64 // in which this node has read the index as the leader; 0 on a follower
 }
 
 // readIndex makes reads linearizable on every node, without writing to the log. A read gets a readPoint, and waits until this node has
@@ -43,13 +45,15 @@ type readIndex struct {
 	clock     *logClock
 	admission *admission
 	term      *atomic.Pointer[leadership] // this node's present leadership; nil unless it is ready
+	transport transport.Transport
 
 	leaderReads   rounds // the rounds that run confirmRound
 	followerReads rounds // the rounds that run askLeaderRound
 }
 
 func newReadIndex(n *Node) *readIndex {
-	r := &readIndex{peers: n.peers, ctx: n.ctx, state: n.cfg.State, clock: n.clock, admission: n.admission, term: &n.term}
+	r := &readIndex{peers: n.peers, ctx: n.ctx, state: n.cfg.State, clock: n.clock, admission: n.admission, term: &n.term,
+		transport: n.transport}
 	r.leaderReads.run = n.age.recording(r.confirmRound)
 	r.followerReads.run = n.age.recording(r.askLeaderRound)
 	return r
@@ -122,7 +126,7 @@ func (r *readIndex) confirmRound(ctx context.Context) (readPoint, error) {
 
 // confirmedPoint returns the read point of a leadership that a majority has just confirmed.
 func (r *readIndex) confirmedPoint(lead *leadership) (readPoint, error) {
-	point := readPoint{index: r.raft.CommitIndex(), now: r.clock.Now()}
+	point := readPoint{index: r.raft.CommitIndex(), now: r.clock.Now(), term: lead.term}
 
 	// The index is only valid if this node has led without interruption since the confirmation. So this is checked after reading it.
 	stillLeads := r.term.Load() == lead && r.raft.State() == raft.Leader && r.raft.CurrentTerm() == lead.term
@@ -226,18 +230,21 @@ func (r *readIndex) serveReadIndex(ctx context.Context, request []byte) ([]byte,
 		return nil, errNotLeader
 	}
 
-	point, err := r.pointFor(ctx, request)
+	caller, _ := peer.Caller(ctx)
+	point, err := r.pointFor(ctx, caller, request)
 	if err != nil {
 		return nil, err
 	}
+
+	// The follower cannot apply the log up to the point before its raft knows that to be committed.
+	r.transport.AnnounceCommit(raft.ServerID(caller), point.term, point.index)
 
 	body := binary.BigEndian.AppendUint64(nil, point.index)
 	return binary.BigEndian.AppendUint64(body, uint64(point.now)), nil
 }
 
 // pointFor returns a read point for the follower that has sent a request.
-func (r *readIndex) pointFor(ctx context.Context, request []byte) (readPoint, error) {
-	caller, _ := peer.Caller(ctx)
+func (r *readIndex) pointFor(ctx context.Context, caller string, request []byte) (readPoint, error) {
 	lead := r.term.Load()
 	if lead != nil && confirmedByCaller(r.servers(), r.self, lead.term, caller, request) {
 		return r.confirmedPoint(lead)
@@ -251,8 +258,7 @@ func (r *readIndex) pointFor(ctx context.Context, request []byte) (readPoint, er
 // confirmedByCaller reports whether the leader and the caller are a majority of the voters, and the caller is in no later term. The
 // caller has read its term after its reads began, so for these reads a round of requests would prove nothing more.
 func confirmedByCaller(servers []raft.Server, leader string, term uint64, caller string, request []byte) bool {
-	// The request has the caller's term in 8 bytes, and then its address. It is empty if the caller may not vote, or runs an earlier
-	// release.
+	// The request has the caller's term in 8 bytes, and then its address. It is empty if the caller may not vote.
 	if len(request) < 8 {
 		return false
 	}

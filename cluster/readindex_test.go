@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -58,5 +59,32 @@ func TestAReadSaysWhetherTheNextLeaderCouldHelp(t *testing.T) {
 
 		c.Stop(follower.ID())
 		check(t.Context(), "the node has stopped", false)
+	})
+}
+
+// Raft tells the followers of a quiet cluster what is committed only after its commit timeout.
+func TestAReadAfterAWriteWaitsForNoTimer(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		const commitTimeout = time.Second
+		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.CommitTimeout = commitTimeout }})
+		leader := c.WaitLeader()
+		mustPut(t, leader, "p", "first")
+		c.WaitApplied()
+
+		for _, id := range others(c, leader.ID()) {
+			mustPut(t, leader, "p", id)
+			written, begun := leader.State().Applied(), time.Now()
+			if _, err := c.Node(id).ReadIndex(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+
+			if applied := c.Node(id).State().Applied(); applied < written {
+				t.Errorf("%s: the read is at the index %d, before the write at %d", id, applied, written)
+			}
+			if took := time.Since(begun); took > commitTimeout/50 {
+				t.Errorf("%s: the read took %v, want only the time of a few messages", id, took)
+			}
+		}
 	})
 }

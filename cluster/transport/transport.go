@@ -49,7 +49,7 @@ func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 	return l.dial(ctx, to, peer.ProtoRaft)
 }
 
-// Transport is raft's network transport with eight changes:
+// Transport is raft's network transport with nine changes:
 //
 // It does not use the fast path for heartbeats, which handles them outside raft's main loop, where they may change term and state
 // unexpectedly. Without it, they are processed in order (hashicorp/raft issue 695).
@@ -77,9 +77,12 @@ func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 // acknowledge entries, while it may not process them (S1).
 //
 // It sends no damaged entry (S22).
+//
+// It tells a follower what is committed when one of its reads waits for that (announce.go).
 type Transport struct {
 	*raft.NetworkTransport
 	*reachability
+	*announcements
 	cfg Config
 }
 
@@ -92,6 +95,8 @@ type Config struct {
 	Admit func(from <-chan raft.RPC, done <-chan struct{}) <-chan raft.RPC
 	// Verify returns an error for an entry that must not be sent.
 	Verify func(*raft.Log) error
+	// LastIndex returns the index of the last entry in raft's log. It is called only after AnnounceCommit was.
+	LastIndex func() uint64
 	// TakeoverLimit is how long the target of a leadership transfer has to answer.
 	TakeoverLimit time.Duration
 	Log           hclog.Logger
@@ -99,14 +104,25 @@ type Config struct {
 
 // New returns a Transport that uses the port in cfg.
 func New(cfg Config) Transport {
-	return Transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:  raftLayer{RaftListener: cfg.Port.Raft(), self: cfg.NodeID, dial: cfg.Port.Dial},
 		MaxPool: transportPool,
 		// This turns pipelining off. A pipeline can hang after a follower's disk has stalled (hashicorp/raft issue 612), and was no faster.
 		MaxRPCsInFlight: 1,
 		Timeout:         transportTimeout,
 		Logger:          cfg.Log,
-	}), newReachability(), cfg}
+	})
+
+	// The response to an announcement is of no use. Raft learns of a failure or of a later term from its own requests.
+	announce := func(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest) {
+		_ = retryStale(func() error { return network.AppendEntries(id, pin(id, to), req, new(raft.AppendEntriesResponse)) })
+	}
+	return Transport{
+		NetworkTransport: network,
+		reachability:     newReachability(),
+		announcements:    &announcements{send: announce, lastIndex: cfg.LastIndex, followers: make(map[raft.ServerID]*follower)},
+		cfg:              cfg,
+	}
 }
 
 // Consumer implements raft.Transport. Raft calls it once.
@@ -148,7 +164,11 @@ func (t Transport) AppendEntries(
 	}
 
 	t.awaitReturn(id)
-	return retryStale(func() error { return t.NetworkTransport.AppendEntries(id, pin(id, to), req, resp) })
+	err := retryStale(func() error { return t.NetworkTransport.AppendEntries(id, pin(id, to), req, resp) })
+	if err == nil && resp.Success {
+		t.acknowledged(id, to, req)
+	}
+	return err
 }
 
 // isHeartbeat reports whether a request is only a heartbeat. It does no harm if such a request arrives twice.
