@@ -2,13 +2,6 @@ package workload
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/sha256"
-	"crypto/x509"
-	"encoding/base64"
-	"encoding/pem"
 	"errors"
 	"flag"
 	"fmt"
@@ -28,7 +21,7 @@ func defineLogins(flags *flag.FlagSet, t *target) command.Run {
 	clients := lightClientsFlag(flags)
 
 	return t.inMount(func(ctx context.Context) error {
-		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		issuer, err := api.NewIssuer()
 		if err != nil {
 			return err
 		}
@@ -37,14 +30,14 @@ func defineLogins(flags *flag.FlagSet, t *target) command.Run {
 		for i := range *count {
 			now := time.Now()
 			claims := fmt.Sprintf(`{"sub":"pod-%d","aud":"leasehold","iat":%d,"exp":%d}`, i, now.Unix(), now.Add(time.Hour).Unix())
-			token, err := sign(key, claims)
+			token, err := issuer.Sign(claims)
 			if err != nil {
 				return err
 			}
 			pods.Tokens = append(pods.Tokens, token)
 		}
 
-		if err := t.trust(ctx, &key.PublicKey); err != nil {
+		if err := t.trust(ctx, issuer.PublicKey); err != nil {
 			return err
 		}
 		err = t.useBeside(ctx, t.addresses[len(t.addresses)-1], *clients, func() error { return pods.runApart(ctx) })
@@ -52,33 +45,13 @@ func defineLogins(flags *flag.FlagSet, t *target) command.Run {
 	})
 }
 
-// trust enables an auth method whose role "pod" accepts tokens that are signed with a key.
-func (t *target) trust(ctx context.Context, key *ecdsa.PublicKey) error {
-	der, err := x509.MarshalPKIXPublicKey(key)
-	if err != nil {
-		return err
-	}
-	text := string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
-
+// trust enables an auth method whose role "pod" accepts tokens that are signed for a public key in PEM.
+func (t *target) trust(ctx context.Context, key string) error {
 	return t.setUp(ctx,
 		write{"sys/auth/" + t.mount, mount{Type: "jwt", Description: description}},
-		write{"auth/" + t.mount + "/config", api.Fields{"jwt_validation_pubkeys": text}},
+		write{"auth/" + t.mount + "/config", api.Fields{"jwt_validation_pubkeys": key}},
 		write{"auth/" + t.mount + "/role/pod", api.Fields{
 			"role_type": "jwt", "user_claim": "sub", "bound_audiences": "leasehold", "token_ttl": "10m",
 			"bound_claims_type": "glob", "bound_claims": api.Fields{"sub": "pod-*"},
 		}})
-}
-
-// sign returns a JWT with the claims, signed with ES256.
-func sign(key *ecdsa.PrivateKey, claims string) (string, error) {
-	text := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"ES256"}`)) + "." + base64.RawURLEncoding.EncodeToString([]byte(claims))
-	hash := sha256.Sum256([]byte(text))
-	r, s, err := ecdsa.Sign(rand.Reader, key, hash[:])
-	if err != nil {
-		return "", err
-	}
-
-	// A JWT's signature is not in ASN.1: it is the two numbers, with 32 bytes each.
-	signature := append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...)
-	return text + "." + base64.RawURLEncoding.EncodeToString(signature), nil
 }
