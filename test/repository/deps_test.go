@@ -89,7 +89,10 @@ var allowedImports = map[string][]string{
 
 	"client": {"internal/attended", "internal/textfile/rawfile"},
 
-	"scripts/loadgen": {"client", "backend/engine/database/dbtest"},
+	"scripts/loadgen": {
+		"client", "internal/cert/certtest",
+		"backend/engine/aws/awstest", "backend/engine/database/dbtest", "backend/engine/rabbitmq/rabbittest",
+	},
 
 	"fsm":            {"internal/lease", "internal/policy", "internal/seal", "fsm"},
 	"fsm/command":    {},

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"time"
 )
@@ -31,6 +32,7 @@ type Config struct {
 // Client calls one node, on connections of its own. It is safe for concurrent use.
 type Client struct {
 	config Config
+	header http.Header // what With has added
 	http   *http.Client
 }
 
@@ -41,7 +43,14 @@ func New(config Config) *Client {
 	if config.OneConnection {
 		transport.MaxConnsPerHost = 1
 	}
-	return &Client{config: config, http: &http.Client{Transport: transport, Timeout: config.Timeout}}
+	return &Client{config: config, header: http.Header{}, http: &http.Client{Transport: transport, Timeout: config.Timeout}}
+}
+
+// With returns a Client on the same connections that also sends a header, in place of one that the Config has.
+func (c *Client) With(name, value string) *Client {
+	header := c.header.Clone()
+	header.Set(name, value)
+	return &Client{config: c.config, header: header, http: c.http}
 }
 
 // Close closes the connections that are not in use.
@@ -51,10 +60,10 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 type Fields = map[string]any
 
 // Open sends a request to a path below /v1/, and returns the body of the response as soon as it begins. body is sent as JSON, unless it is
-// nil. A status of 300 or more is an error.
+// nil or a []byte. A status of 300 or more is an error.
 func (c *Client) Open(ctx context.Context, method, path string, body any) (io.ReadCloser, error) {
-	var text []byte
-	if body != nil {
+	text, encoded := body.([]byte)
+	if body != nil && !encoded {
 		var err error
 		if text, err = json.Marshal(body); err != nil {
 			return nil, err
@@ -71,6 +80,7 @@ func (c *Client) Open(ctx context.Context, method, path string, body any) (io.Re
 	if c.config.Namespace != "" {
 		request.Header.Set("X-Vault-Namespace", c.config.Namespace)
 	}
+	maps.Copy(request.Header, c.header)
 
 	response, err := c.http.Do(request)
 	if err != nil {

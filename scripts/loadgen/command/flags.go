@@ -16,6 +16,11 @@ func Count(flags *flag.FlagSet, name string, value int, usage string) *int {
 	return positive(flags, name, value, usage, strconv.Atoi)
 }
 
+// Factor defines a flag for a number above 0, which is 1 by default.
+func Factor(flags *flag.FlagSet, name, usage string) *float64 {
+	return positive(flags, name, 1, usage, func(text string) (float64, error) { return strconv.ParseFloat(text, 64) })
+}
+
 // Length defines a flag for a duration above 0.
 func Length(flags *flag.FlagSet, name string, value time.Duration, usage string) *time.Duration {
 	return positive(flags, name, value, usage, duration.Parse)
@@ -30,7 +35,7 @@ func Duration(flags *flag.FlagSet, to *time.Duration, name string, value time.Du
 	})
 }
 
-func positive[T int | time.Duration](flags *flag.FlagSet, name string, value T, usage string, parse func(string) (T, error)) *T {
+func positive[T int | float64 | time.Duration](flags *flag.FlagSet, name string, value T, usage string, parse func(string) (T, error)) *T {
 	flags.Func(name, fmt.Sprintf("%s (default %v)", usage, value), func(text string) (err error) {
 		if value, err = parse(text); err == nil && value <= 0 {
 			return errors.New("it must be positive")

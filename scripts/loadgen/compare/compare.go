@@ -2,7 +2,7 @@
 // every contender on loopback, gives them the same work in turns, and prints a table in Markdown.
 //
 // A comparison sees a system only as a Cluster. Another system is another implementation of that, and another comparison is a row in
-// Commands.
+// Commands. Package features has the comparison with OpenBao, and gets its clusters here as Servers.
 package compare
 
 import (
@@ -24,10 +24,7 @@ type Peer struct {
 // Commands returns the comparisons. Without a peer, only those with other builds of Leasehold work.
 func Commands(peer *Peer) []command.Command {
 	comparison := func(name, summary string, define func(*flag.FlagSet, *Setting) command.Run) command.Command {
-		return command.Command{Name: "compare " + name, Summary: summary, Define: func(flags *flag.FlagSet) command.Run {
-			s := &Setting{peer: peer, http2: true}
-			return s.around(flags, define(flags, s))
-		}}
+		return Command(name, summary, peer, define)
 	}
 
 	return []command.Command{
@@ -41,6 +38,14 @@ func Commands(peer *Peer) []command.Command {
 		comparison("lost", "Lost updates under paused holders, with a real PostgreSQL", defineLost),
 		{Name: workerCommand, Define: func(flags *flag.FlagSet) command.Run { return defineWorker(flags, peer) }},
 	}
+}
+
+// Command returns a comparison, whose setting is open while it runs. peer may be nil.
+func Command(name, summary string, peer *Peer, define func(*flag.FlagSet, *Setting) command.Run) command.Command {
+	return command.Command{Name: "compare " + name, Summary: summary, Define: func(flags *flag.FlagSet) command.Run {
+		s := &Setting{peer: peer, http2: true}
+		return s.around(flags, define(flags, s))
+	}}
 }
 
 // around adds the flags that all comparisons have. It returns run with the setting opened before it, and closed after it.
