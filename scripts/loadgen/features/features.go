@@ -76,7 +76,7 @@ func define(flags *flag.FlagSet, s *compare.Setting) command.Run {
 		}
 		results, err := runAll(ctx, jobs, sides, *rounds)
 
-		fmt.Printf("%s.\n\nMeans of %d alternating rounds, with %s.\n", versionsOf(sides), *rounds, z)
+		fmt.Printf("%s.\n\nMeans of alternating rounds, %d for each, with %s.\n", versionsOf(sides), *rounds, z)
 		printTables(os.Stdout, results)
 		return err
 	}

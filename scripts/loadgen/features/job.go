@@ -180,7 +180,7 @@ func each(ctx context.Context, calls []*call, clients int, s step) error {
 // meter does some work, and returns the CPU time that counts for it.
 type meter func(ctx context.Context, s *side, work func() error) (time.Duration, error)
 
-// atNodes counts what the three nodes use until they have come to rest, less what they would have used idle.
+// atNodes counts what the three nodes use until they have come to rest, less what they would have used without the work.
 func atNodes(ctx context.Context, s *side, work func() error) (time.Duration, error) {
 	// The checks of the last turn may still keep the nodes busy.
 	if err := s.awaitRest(ctx); err != nil {
@@ -194,7 +194,7 @@ func atNodes(ctx context.Context, s *side, work func() error) (time.Duration, er
 		}
 		return errors.Join(s.flush(ctx), s.awaitRest(ctx))
 	})
-	return used - time.Duration(s.idle*float64(time.Since(began))), err
+	return used - s.overhead - time.Duration(s.idle*float64(time.Since(began))), err
 }
 
 // whileIdle counts all that the three nodes use.

@@ -54,7 +54,7 @@ func ownCommandJobs(z sizes) []job {
 	jobs := own(onlyLeasehold, leaseEngine, []job{
 		{name: "lease lookup", calls: 3, given: issueLease, do: cli("lease", "lookup", "$lease"), check: contains("$lease")},
 		{name: "lease search, a page of " + number(min(n, 1000)), calls: 2, needs: needs(leases),
-			do: cli("lease", "search", "-prefix=names/many", "-limit=1000"), check: containsTimes("names/many/", min(n, 1000))},
+			do: cli("lease", "search", "-limit=1000", "names/many"), check: containsTimes("names/many/", min(n, 1000))},
 		{name: "run", calls: 3, do: cli("run", "-lease=names/$id", "--", "printenv", "LEASE_ID"), check: contains("names/$id/")},
 		{name: "lock", calls: 3, needs: needs(lockEngine),
 			do: cli("lock", "mutexes/$id", "--", "printenv", "LOCK_NAME"), check: contains("mutexes/$id")},

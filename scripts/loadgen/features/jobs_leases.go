@@ -15,7 +15,10 @@ import (
 
 var (
 	leaseEngine = &fixture{"lease engine", mount("names", "lease")}
-	lockEngine  = &fixture{"lock engine", mount("mutexes", "lock")}
+
+	// After a restore, a mount grants no lock for its maximum TTL. That wait is no part of a job.
+	lockEngine = &fixture{"lock engine", all(put("sys/mounts/mutexes", `{"type": "lock", "config": {"max_lease_ttl": "20s"}}`),
+		takeLock("first"), revokeLease)}
 
 	issueLease = all(put("names/single", `{"ttl": "5h"}`), keepLease)
 
@@ -178,11 +181,15 @@ func holderJobs(z sizes) []job {
 	})
 }
 
+// takeLock waits for a lock, whose lease is $lease.
+func takeLock(name string) step {
+	return all(put("mutexes/"+name, `{"ttl": "20s", "wait": "50s"}`), keepLease)
+}
+
 func lockJobs() []job {
-	take := func(name string) step { return all(put("mutexes/"+name, `{"ttl": "60s", "wait": "50s"}`), keepLease) }
 	return own(onlyLeasehold, lockEngine, []job{
-		{name: "locks: take and release", calls: 150, do: all(take("$id"), revokeLease), check: leaseIsGone},
-		{name: "locks: take and release, with 16 contenders", calls: 100, do: all(take("contended"), revokeLease), check: leaseIsGone},
-		{name: "locks: read", calls: 150, given: take("$id"), do: get("mutexes/$id"), check: all(counts("data.holders", 1), revokeLease)},
+		{name: "locks: take and release", calls: 150, do: all(takeLock("$id"), revokeLease), check: leaseIsGone},
+		{name: "locks: take and release, with 16 contenders", calls: 100, do: all(takeLock("contended"), revokeLease), check: leaseIsGone},
+		{name: "locks: read", calls: 150, given: takeLock("$id"), do: get("mutexes/$id"), check: all(counts("data.holders", 1), revokeLease)},
 	})
 }

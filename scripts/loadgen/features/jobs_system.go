@@ -52,8 +52,11 @@ func systemJobs(kv kvData) []job {
 			do: get("limited/small"), check: kv.v1.returned(kv.small)},
 
 		{name: "status: health", calls: 500, do: get("sys/health"), check: equals("sealed", false)},
-		{name: "status: metrics", calls: 10, clients: 1, do: get("sys/metrics?format=prometheus"), check: contains("go_goroutines")},
 		{name: "status: autopilot", calls: 200, do: get("sys/storage/raft/autopilot/state"), check: counts("data.voters", 3)},
+
+		// OpenBao has these only with a setting that would add to the cost of all its calls.
+		{name: "status: metrics for Prometheus", calls: 10, clients: 1, level: onlyLeasehold,
+			do: get("sys/metrics?format=prometheus"), check: contains("go_goroutines")},
 	}
 }
 

@@ -46,8 +46,8 @@ func postgresJobs(z sizes, t targets) []job {
 		t.inPostgres(`SELECT count(*) FROM pg_auth_members WHERE roleid = '"$side$id"'::regrole AND NOT admin_option`), equals("value", 0))
 
 	createStatic := func(name string) step {
-		return all(t.inPostgres(`CREATE ROLE "$side`+name+`" LOGIN ADMIN leasehold`),
-			put("postgres/static-roles/"+name, `{"db_name": "main", "rotation_period": "24h", "username": "$side`+name+`"}`),
+		return all(t.inPostgres(`CREATE ROLE "${side}`+name+`" LOGIN ADMIN leasehold`),
+			put("postgres/static-roles/"+name, `{"db_name": "main", "rotation_period": "24h", "username": "${side}`+name+`"}`),
 			get("postgres/static-creds/"+name), keep("password", "data.password"))
 	}
 	static := needs(t.postgres.mounted, &fixture{"static role", createStatic("static")})

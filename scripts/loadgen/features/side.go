@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,11 +19,12 @@ import (
 )
 
 const (
-	// callTimeout limits a request, a command, and the wait for a condition.
+	// callTimeout limits a request, and a command.
 	callTimeout = 3 * time.Minute
 
 	startSettle = 3 * time.Second // how long a new cluster is left alone
 	idleWindow  = 2 * time.Second // for how long it is watched then, to learn what it uses idle
+	emptyTurns  = 9               // how many turns without calls it gets then
 
 	// Nodes are at rest if together they use less than restShare of a core for restWindow. Nobody waits longer than restLimit for that.
 	restShare  = 0.1
@@ -41,10 +43,11 @@ type side struct {
 	setting *compare.Setting
 	sizes   sizes
 
-	level   int           // Leasehold's feature level; 0 for OpenBao
-	idle    float64       // the share of a core that the nodes use when they are idle
-	clients []*api.Client // one for each node, without a token
-	leader  int
+	level    int           // Leasehold's feature level; 0 for OpenBao
+	idle     float64       // the share of a core that the nodes use when they are idle
+	overhead time.Duration // what they use besides in a turn without calls
+	clients  []*api.Client // one for each node, without a token
+	leader   int
 
 	variables map[string]string // what every call begins with
 	fixtures  map[string]error  // the outcome of each that was set up, by name
@@ -101,21 +104,33 @@ func newSide(ctx context.Context, setting *compare.Setting, server *compare.Serv
 		put("auth/token/create", `{"policies": ["everything"], "ttl": "24h"}`), keep("token", "auth.client_token"))}))
 }
 
-// calibrate learns the cluster's feature level, and what it uses idle.
+// calibrate learns the cluster's feature level, what it uses idle, and what a turn costs by itself.
 func (s *side) calibrate(ctx context.Context) error {
 	if !s.OpenBao {
 		var status struct {
 			FeatureLevel int `json:"feature_level"`
 		}
-		if err := s.clients[s.leader].Call(ctx, "GET", "sys/health", nil, &status); err != nil {
+		if err := s.clients[s.leader].Call(ctx, http.MethodGet, "sys/health", nil, &status); err != nil {
 			return err
 		}
 		s.level = max(status.FeatureLevel, onlyLeasehold)
 	}
 
 	var err error
-	s.idle, err = s.load(ctx, idleWindow)
-	return err
+	if s.idle, err = s.load(ctx, idleWindow); err != nil {
+		return err
+	}
+
+	var turns []time.Duration
+	for range emptyTurns {
+		used, err := atNodes(ctx, s, func() error { return nil })
+		if err != nil {
+			return err
+		}
+		turns = append(turns, used)
+	}
+	s.overhead = measure.Quantile(turns, 0.5)
+	return nil
 }
 
 // provide finds the leader, and sets up the fixtures that the cluster does not have yet.

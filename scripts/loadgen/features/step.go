@@ -21,6 +21,8 @@ const (
 
 	// fillClients is how many steps of repeat run at once.
 	fillClients = 64
+	// pollLimit is for how long a step is repeated until it succeeds.
+	pollLimit = time.Minute
 )
 
 // call is one pass through the steps of a job.
@@ -83,7 +85,7 @@ func soon(s step) step { return poll(5*time.Millisecond, s) }
 
 func poll(interval time.Duration, s step) step {
 	return func(c *call) error {
-		return measure.Retry(c.ctx, callTimeout, interval, func(context.Context) error { return s(c) })
+		return measure.Retry(c.ctx, pollLimit, interval, func(context.Context) error { return s(c) })
 	}
 }
 
