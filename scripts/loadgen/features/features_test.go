@@ -180,7 +180,7 @@ func TestSeedsVarySizesAndShapesRepeatably(t *testing.T) {
 	for seed := range uint64(30) {
 		z := sizes{scale: 1, seed: seed}
 		length, value := z.of("list", 1000, 2000), encode(z.value(50_000))
-		lengths[length], shapes[z.shape("keys", keyShapes)], shapes[z.shape("values", valueShapes)] = true, true, true
+		lengths[length], shapes[z.shape(keyShapes)], shapes[z.shape(valueShapes)] = true, true, true
 
 		if length < 1000/spread || length > 2000 {
 			t.Errorf("seed %d: got the length %d, want a third of 1000 to 2000", seed, length)

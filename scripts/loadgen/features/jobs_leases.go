@@ -190,6 +190,7 @@ func lockJobs() []job {
 	return own(onlyLeasehold, lockEngine, []job{
 		{name: "locks: take and release", calls: 150, do: all(takeLock("$id"), revokeLease), check: leaseIsGone},
 		{name: "locks: take and release, with 16 contenders", calls: 100, do: all(takeLock("contended"), revokeLease), check: leaseIsGone},
-		{name: "locks: read", calls: 150, given: takeLock("$id"), do: get("mutexes/$id"), check: all(counts("data.holders", 1), revokeLease)},
+		{name: "locks: read", calls: 150, given: takeLock("$id"), do: get("mutexes/$id"),
+			check: all(counts("data.holders", 1), revokeLease)},
 	})
 }

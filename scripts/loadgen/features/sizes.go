@@ -31,7 +31,7 @@ type sizes struct {
 
 func (z sizes) String() string {
 	return fmt.Sprintf("the scale %g and the seed %d: %s keys, and large values of %s",
-		z.scale, z.seed, z.shape("keys", keyShapes), z.shape("values", valueShapes))
+		z.scale, z.seed, z.shape(keyShapes), z.shape(valueShapes))
 }
 
 // random returns the numbers for one purpose, so that a new job changes the data of no other.
@@ -48,16 +48,12 @@ func (z sizes) of(what string, usual, most int) int {
 	return int(min(max(float64(usual)*factor, 2), float64(most)))
 }
 
-func (z sizes) shape(what string, shapes []string) string {
-	if z.seed == 0 {
-		return shapes[0]
-	}
-	return shapes[rand.New(z.random(what)).IntN(len(shapes))]
-}
+// shape goes through the shapes with the seed, so that the seeds 0 to 11 have every pair of a key's and a value's.
+func (z sizes) shape(shapes []string) string { return shapes[z.seed%uint64(len(shapes))] }
 
 // key returns the n-th key. No two are the same.
 func (z sizes) key(n int64) string {
-	switch z.shape("keys", keyShapes) {
+	switch z.shape(keyShapes) {
 	case "random":
 		return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Append(nil, z.seed, n)))
 	case "long":
@@ -77,7 +73,7 @@ func (z sizes) value(size int) map[string]any {
 
 	value := map[string]any{}
 	fields := min(size/50+1, mostFields)
-	switch z.shape("values", valueShapes) {
+	switch z.shape(valueShapes) {
 	case "many fields":
 		for i := range fields {
 			value[fmt.Sprint("field_", i)] = text(size / fields)
