@@ -3,8 +3,8 @@
 // and destroys that object.
 //
 // An engine is one value, its Spec, from which the server learns about a type of mount. There are two exceptions: the state machine
-// knows mounts of locks by their type, and a Target may also implement Disabler. To add an engine, write a package below this one that
-// has a Spec, list it in package all, and give it a page in docs. If it needs more from the server, extend the Spec.
+// knows mounts of locks by their type, and a Target may also implement Disabler or BatchDestroyer. To add an engine, write a package below
+// this one that has a Spec, list it in package all, and give it a page in docs. If it needs more from the server, extend the Spec.
 //
 // What an engine can rely on, and must do:
 //   - It keeps in memory only what it can do without after a failover, such as connections and caches. It sees the replicated state

@@ -9,3 +9,12 @@ type Disabler interface {
 	// may run concurrently with Destroy of the same credential, or long after it.
 	LockOut(ctx context.Context, batch []*Destruction) (int, error)
 }
+
+// BatchDestroyer is a Disabler that can also destroy many credentials at once, if they are disabled and need no special care.
+type BatchDestroyer interface {
+	Disabler
+	// DestroyBatch destroys credentials that LockOut has marked as Destruction.Batchable, and returns how many. It too is only a shortcut:
+	// Destroy follows for each, and alone decides whether a credential is gone. So it skips any for which Destroy would do more. It may
+	// run concurrently with Destroy of the same credential, or long after it.
+	DestroyBatch(ctx context.Context, batch []*Destruction) (int, error)
+}

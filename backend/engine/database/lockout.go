@@ -30,6 +30,12 @@ type dueLogin struct {
 
 // LockOut implements backend.Disabler. It ignores the roles' statements, since Destroy also disables a login before it runs them.
 func (b *Backend) LockOut(ctx context.Context, batch []*backend.Destruction) (int, error) {
+	return b.atEachConnection(ctx, batch, (*pool).lockOut)
+}
+
+// atEachConnection calls work with the logins that a batch has at each connection, and adds up its results.
+func (b *Backend) atEachConnection(ctx context.Context, batch []*backend.Destruction,
+	work func(*pool, context.Context, []dueLogin) (int, error)) (int, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -49,7 +55,7 @@ func (b *Backend) LockOut(ctx context.Context, batch []*backend.Destruction) (in
 
 			first := logins[0]
 			errs[i] = b.pools.use(ctx, first.Store, poolKey{first.Mount.ID, first.data.Connection}, func(p *pool) (err error) {
-				counts[i], err = p.lockOut(ctx, logins)
+				counts[i], err = work(p, ctx, logins)
 				return err
 			})
 		})
@@ -104,6 +110,9 @@ func (p *pool) lockOut(ctx context.Context, logins []dueLogin) (int, error) {
 	begun := time.Now()
 	n, err := server.LockOut(ctx, names)
 	if err == nil {
+		for _, l := range p.batchable(logins) {
+			l.Batchable = true
+		}
 		return n, nil
 	}
 

@@ -195,16 +195,11 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		return err
 	}
 
-	// The role's current statements are preferred, so that an operator can fix them for existing leases. If the role was deleted or has
-	// another connection now, those from the time of the issue are used.
 	currentRole, err := roles.Get(d.Store, d.Role)
 	if err != nil {
 		return err
 	}
-	if currentRole != nil && currentRole.Connection == data.Connection {
-		data.Revocation = currentRole.Revocation
-		data.Owner = currentRole.Owner
-	}
+	data.followRole(currentRole)
 
 	err = b.pools.use(ctx, d.Store, poolKey{d.Mount.ID, data.Connection}, func(p *pool) error {
 		drop := func() error { return p.dropLogin(ctx, d, data) }
@@ -222,6 +217,15 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		return fmt.Errorf("%w: write config/%s again, with an account that may drop logins", err, data.Connection)
 	}
 	return err
+}
+
+// followRole takes the settings for a drop from the lease's role as it is now, so that an operator can fix them for existing leases. If the
+// role was deleted or has another connection now, those from the time of the issue stay.
+func (data *leaseData) followRole(currentRole *role) {
+	if currentRole != nil && currentRole.Connection == data.Connection {
+		data.Revocation = currentRole.Revocation
+		data.Owner = currentRole.Owner
+	}
 }
 
 // dropLogin drops the login of a lease or an orphan at the pool's server. It sets d.Kept and d.Warning.

@@ -124,6 +124,16 @@ type Disabler interface {
 	LockOut(ctx context.Context, names []string) (int, error)
 }
 
+// BulkDropper is a Disabler that can also take the last step of Drop for many logins at once.
+type BulkDropper interface {
+	Disabler
+	// DropUnused drops those of the logins with exactly these names for which a Drop without statements would have nothing else to do: they
+	// are disabled, leave nothing behind, and provably have no session, at the replicas too. It returns how many it has dropped, also with
+	// an error. Drop follows for each, and takes an absent login for success, so DropUnused skips any login about which it has a doubt. It
+	// may run during or after a Drop of the same login, like another Drop.
+	DropUnused(ctx context.Context, names []string) (int, error)
+}
+
 // ReplicaVisitor is a Server that ends sessions at replicas too.
 type ReplicaVisitor interface {
 	// StayAtReplicas keeps a connection open to each replica that it can reach, so that sessions can be ended even at a replica that is

@@ -45,6 +45,8 @@ import (
 //     - In all other cases, "release" the login in each database: hand its objects to a safe owner (owner.go) and revoke its rights
 //       (grants.go). The connection's own database comes last, and its transaction ends with DROP ROLE (release.go).
 //
+// When many logins end at once, most may be gone before these steps begin (bulkdrop.go).
+//
 // # Why in this order
 //
 //   - Access ends first, and each of these steps is committed by itself. Step 3 may wait for locks or need an operator, and the credential
@@ -66,6 +68,9 @@ import (
 
 // Drop implements dialect.Logins. Before the role's statements, it prevents new logins and ends the sessions. An absent login is success.
 func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
+	if s.goneInBulk(ctx, l.Name) {
+		return nil
+	}
 	err := s.drop(ctx, l)
 
 	// Retry once after "permission denied", which may come from a stale cache. A session that lists the account's memberships while

@@ -64,13 +64,18 @@ func (s *server) LoginStates(ctx context.Context, mark, after string, limit int)
 // connectedAtReplica returns those of the named logins that have a session at a replica.
 func connectedAtReplica(ctx context.Context, r *sqldb.Replica, names []string) (connected []string, err error) {
 	err = (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {
-		results, err := query(ctx, conn, "SELECT rolname"+rolesNamed(names)+" AND oid IN (SELECT usesysid FROM pg_stat_activity)")
+		results, err := query(ctx, conn, connectedQuery(names))
 		if err == nil {
 			connected = firstColumn(results[0])
 		}
 		return err
 	})
 	return connected, err
+}
+
+// connectedQuery selects those of some logins that have a session.
+func connectedQuery(names []string) string {
+	return "SELECT rolname" + rolesNamed(names) + " AND " + hasSession
 }
 
 // CloseIdle implements dialect.Replicated.

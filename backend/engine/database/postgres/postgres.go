@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -46,6 +47,7 @@ var (
 	_ dialect.Hasher          = Dialect{}
 	_ dialect.UserChecker     = (*server)(nil)
 	_ dialect.Disabler        = (*server)(nil)
+	_ dialect.BulkDropper     = (*server)(nil)
 	_ dialect.Reassigner      = Dialect{}
 	_ dialect.RoleAdviser     = Dialect{}
 )
@@ -278,6 +280,9 @@ type server struct {
 	// those that use inTurn run one at a time.
 	contended atomic.Bool
 	turn      chan struct{} // has an element while one of those runs
+
+	// lastAbsent is when a bulk drop last succeeded, or when goneInBulk last found a login absent.
+	lastAbsent atomic.Pointer[time.Time]
 }
 
 // Ping implements dialect.Server.

@@ -79,6 +79,32 @@ func mustAwaitAny(current, first map[string]bool, begun time.Time, timeout time.
 	return false
 }
 
+// awaitLoggingIn returns once no client that is logging in now has to be waited for. A later query shows the sessions of those that got in.
+func awaitLoggingIn(ctx context.Context, conn *pgconn.PgConn) error {
+	var first map[string]bool
+	begun := time.Now()
+	pauses := backoff.New(time.Millisecond, 20*time.Millisecond)
+
+	for {
+		results, err := query(ctx, conn, transactionsQuery, sessionsQuery)
+		if err != nil {
+			return err
+		}
+
+		current := loggingIn(results[0], results[1])
+		if first == nil {
+			first = current
+		}
+		if !mustAwaitAny(current, first, begun, entryTimeout) {
+			return nil
+		}
+
+		if err := sleep.For(ctx, pauses.Next()); err != nil {
+			return fmt.Errorf("a client is still logging in: %w", err)
+		}
+	}
+}
+
 // interrupt ends the sessions of a login that may not be disabled yet, also at the replicas. It does not wait until there are none, since a
 // client's pool opens new ones at once. Errors are ignored, because the login is not dropped before endAllSessions has succeeded.
 func (s *server) interrupt(ctx context.Context, name string) {

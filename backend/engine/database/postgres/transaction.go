@@ -133,11 +133,20 @@ func firstColumn(result *pgconn.Result) (values []string) {
 	return values
 }
 
-// lockName returns the statement that takes the advisory lock of a name, such as a login's, for the rest of a transaction. The server holds
-// the lock, so a drop waits for an abandoned creation, which ends by itself after serverTimeout without a command.
-func lockName(name string) string {
+// lockName returns the statement that takes the advisory lock of each name, such as a login's, for the rest of a transaction. The server
+// holds the lock, so a drop waits for an abandoned creation, which ends by itself after serverTimeout without a command.
+func lockName(names ...string) string {
+	var calls []string
+	for _, name := range names {
+		calls = append(calls, "pg_advisory_xact_lock("+lockKey(name)+")")
+	}
+	return "SELECT " + strings.Join(calls, ", ")
+}
+
+// lockKey returns the number of a name's advisory lock.
+func lockKey(name string) string {
 	sum := sha256.Sum256([]byte("leasehold login " + name))
-	return "SELECT pg_advisory_xact_lock(" + strconv.FormatInt(int64(binary.BigEndian.Uint64(sum[:8])), 10) + ")"
+	return strconv.FormatInt(int64(binary.BigEndian.Uint64(sum[:8])), 10)
 }
 
 // begin begins a transaction that may write, runs the steps in first, and returns the first column of the last of them. These steps run
