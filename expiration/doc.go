@@ -34,6 +34,8 @@
 //     retries. Among first attempts, those of a role that was just throttled go last. The less urgent leases still get turns (see Streaks).
 //   - When many leases wait at a backend.Disabler, their credentials are disabled in batches first. A batch has its own claim and
 //     takes the mount's next free slot. Whatever its result, the leases stay due, and neither they nor the breaker count it.
+//   - At a backend.BatchDestroyer without a rate, further batches of that kind then destroy what they can, while no lock-out is due. Each
+//     lease still gets its attempt, and only that ends it.
 //   - A lease whose credential cannot be ended (lease.Warning.StillValid) fails no attempt. It gets one more when it expires.
 //   - No lease of a frozen mount is claimed until the mount is thawed or the freeze ends.
 //   - While the state is held after a restore, no lease is expired, swept or claimed (S23).
@@ -52,14 +54,14 @@
 //	sweeps.go         which jobs make a step, and how the loop finds those of each tenant
 //	planattempts.go   which leases of a mount get an attempt, and which is the probe
 //	order.go          the order of first attempts, retries and clean-ups at an endpoint
-//	planlockout.go    which leases are disabled in a batch
+//	planlockout.go    which leases are disabled in a batch; plandestroy.go: which are then destroyed in one
 //	plantarget.go     reports of outages, and retries after them
 //
 // The loop, in the order in which a lease passes through it:
 //
 //	scheduler.go      Config and Run
 //	run.go            one turn of the loop; proposals, expiries and sweeps
-//	lockout.go        batches
+//	lockout.go        batches; batchcall.go makes their calls to the target
 //	workers.go        claims, and the start and end of their workers
 //	attempt.go        a worker's call to the target; force.go repeats it for a lease that is revoked by force
 //	attemptresult.go  commits and reports the result of that call

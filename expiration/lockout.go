@@ -2,16 +2,12 @@ package expiration
 
 import (
 	"context"
-	"fmt"
-	"runtime/debug"
 	"time"
 
-	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/mountname"
 )
 
 const (
@@ -28,8 +24,8 @@ const (
 	incompleteBatchPause = time.Minute
 )
 
-// lockOut claims a batch and has its credentials disabled.
-func (r *run) lockOut(ctx context.Context, b Batch) {
+// startBatch claims a batch and has its credentials disabled or destroyed.
+func (r *run) startBatch(ctx context.Context, b Batch) {
 	lo := r.busy.LockOuts[b.Endpoint]
 	if lo == nil {
 		lo = &LockOut{Running: map[string]bool{}, Counted: map[string]bool{}}
@@ -38,7 +34,7 @@ func (r *run) lockOut(ctx context.Context, b Batch) {
 
 	// If none of the leases that the plan looked at suits a batch, only the cursor moves.
 	if len(b.IDs) == 0 {
-		lo.Passed = b.Passed
+		lo.pass(b)
 		return
 	}
 
@@ -55,16 +51,25 @@ func (r *run) lockOut(ctx context.Context, b Batch) {
 			r.endBatch(lo, b, share)
 			return
 		}
-		lo.Passed = b.Passed
+		lo.pass(b)
 
 		r.tasks.Go(func() {
-			disabled, err := r.disable(ctx, b.Endpoint, claim)
+			result := r.callBatch(ctx, b, claim)
 			r.done <- func() {
 				r.endBatch(lo, b, share)
-				r.noteBatch(lo, b, claim.Leases, disabled, err)
+				r.noteBatch(lo, b, claim.Leases, result)
 			}
 		})
 	})
+}
+
+// pass moves on to the leases after those that the plan has considered for a batch.
+func (lo *LockOut) pass(b Batch) {
+	if b.Destroys {
+		lo.Batchable = lo.Batchable[b.Taken:]
+	} else {
+		lo.Passed = b.Passed
+	}
 }
 
 // beginBatch takes a slot for a batch, and keeps attempts away from its leases.
@@ -74,11 +79,12 @@ func (r *run) beginBatch(lo *LockOut, b Batch) {
 	}
 	lo.Yield = true
 
-	if len(b.IDs) < largeBatch {
-		// The next batch waits a little, so that leases which end one by one are collected.
+	large := len(b.IDs) >= largeBatch
+	if !large && !b.Destroys {
+		// The next lock-out waits a little, so that leases which end one by one are collected.
 		lo.NextAt = r.Now().Add(tick)
 		lo.CollectUntil = r.Now().Add(b.Collect)
-	} else if !b.Rated {
+	} else if large && !b.Rated {
 		// A large batch gets the target almost to itself for a moment; see LockOut.HurryUntil.
 		lo.HurryUntil = r.Now().Add(slowAfter)
 	}
@@ -94,14 +100,22 @@ func (r *run) endBatch(lo *LockOut, b Batch, share *fair.Share) {
 }
 
 // noteBatch counts a batch towards the mount's rate, and decides when the next may begin. The circuit breaker learns nothing.
-func (r *run) noteBatch(lo *LockOut, b Batch, claimed []*lease.Lease, disabled int, err error) {
+func (r *run) noteBatch(lo *LockOut, b Batch, claimed []*lease.Lease, result batchResult) {
 	now := r.Now()
-	if err != nil && disabled == 0 {
+	failed := result.err != nil && result.count == 0
+	if failed && !b.Destroys {
 		lo.NextAt = now.Add(failedBatchPause)
 	}
 
+	// After a failure, more batches that destroy would only delay the lock-outs and the attempts.
+	if failed {
+		lo.Batchable = nil
+	} else if !b.Rated && len(lo.Batchable)+len(result.batchable) <= maxBatchable {
+		lo.Batchable = append(lo.Batchable, result.batchable...)
+	}
+
 	// Attempts need not be held back any longer if no batch follows, or if batches achieve nothing.
-	if b.Last || disabled == 0 {
+	if b.Last || result.count == 0 {
 		lo.HurryUntil = 0
 	}
 
@@ -110,7 +124,7 @@ func (r *run) noteBatch(lo *LockOut, b Batch, claimed []*lease.Lease, disabled i
 	}
 
 	// A batch can be complete in spite of an error, such as that of a replica which lags.
-	if disabled == len(claimed) {
+	if result.count == len(claimed) {
 		for _, l := range claimed {
 			lo.Counted[l.ID] = true
 		}
@@ -119,8 +133,8 @@ func (r *run) noteBatch(lo *LockOut, b Batch, claimed []*lease.Lease, disabled i
 	}
 
 	// After an error the whole batch counts towards the rate, since it may be only the response that was lost.
-	counted := disabled
-	if err != nil {
+	counted := result.count
+	if result.err != nil {
 		counted = len(claimed)
 	}
 	r.rate(b.MountID).Credentials.add(now, counted)
@@ -139,67 +153,4 @@ func (r *run) updateLockOuts(v *fsm.View) {
 			delete(r.busy.LockOuts, e)
 		}
 	}
-}
-
-// disable makes the call for a claimed batch, and reports it in the log and the metrics. It returns how many credentials it disabled. It
-// runs in a task, not in the loop.
-func (r *run) disable(ctx context.Context, e lease.Endpoint, claim fsm.Result) (int, error) {
-	var mount *lease.Mount
-	var label string
-	var name mountname.Name
-	r.State.Read(func(v *fsm.View) {
-		mount = v.Mount(e.MountID)
-		label = r.metrics.label(v, mount)
-		if mount != nil {
-			name = v.MountName(mount)
-		}
-	})
-	if mount == nil || ctx.Err() != nil {
-		return 0, nil
-	}
-
-	endCall := r.metrics.beginBatchCall(label)
-	disabled, err := r.callDisabler(ctx, mount, name, claim)
-	endCall(disabled)
-
-	// A call that was cancelled at the end of the leadership is not reported as a failure.
-	attrs := append(endpointAttrs(name, e), "disabled", disabled, "batch", len(claim.Leases))
-	if err != nil && ctx.Err() == nil {
-		r.Log.Warn("lock-out failed: credentials or sessions that it missed work until they are destroyed",
-			append(attrs, "err", name.Qualify(lease.CauseText(err)))...)
-	} else if disabled > 0 {
-		r.Log.Info("credentials locked out", attrs...)
-	}
-	return disabled, err
-}
-
-// callDisabler calls the mount's backend with a deadline. If the backend panics, only this batch fails.
-func (r *run) callDisabler(ctx context.Context, mount *lease.Mount, name mountname.Name, claim fsm.Result) (disabled int, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			r.Log.Error("a backend panicked", name.LogAttr(), "panic", backend.DescribePanic(p), "stack", string(debug.Stack()))
-			err = fmt.Errorf("the backend panicked: %s", backend.DescribePanic(p))
-		}
-	}()
-
-	target, ok := r.Backends.Disabler(mount.Type)
-	if !ok {
-		return 0, nil
-	}
-
-	// The sequence number of the claim is the fencing index of the whole batch. A lease whose data cannot be decrypted is left out
-	// silently: its own attempt will report the error.
-	var batch []*backend.Destruction
-	for _, l := range claim.Leases {
-		if d, err := r.destruction(l, mount, claim.Seq); err == nil {
-			batch = append(batch, d)
-		}
-	}
-	if len(batch) == 0 {
-		return 0, nil
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, min(batchTimeout, mount.Config.WithDefaults().RevokeTimeout))
-	defer cancel()
-	return target.LockOut(ctx, batch)
 }

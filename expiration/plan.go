@@ -71,7 +71,7 @@ type Claim struct {
 // Todo is the result of a plan: what to do now.
 type Todo struct {
 	Expire       []*command.Ref          // the leases to end, in one command
-	Batches      []Batch                 // the lock-outs to begin
+	Batches      []Batch                 // the batches to begin
 	Claim        []Claim                 // the attempts to begin, in one command
 	ClaimTimeout time.Duration           // the timeout of that command's claims
 	Sweeps       []*command.Sweep        // the next steps of revocation jobs

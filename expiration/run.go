@@ -99,7 +99,7 @@ func (r *run) start(ctx context.Context, todo *Todo) {
 		r.expire(ctx, todo.Expire)
 	}
 	for _, b := range todo.Batches {
-		r.lockOut(ctx, b)
+		r.startBatch(ctx, b)
 	}
 	if len(todo.Claim) > 0 {
 		r.claim(ctx, todo.Claim, todo.ClaimTimeout)
