@@ -17,6 +17,7 @@ const backlog = 7
 const (
 	lockOuts       = "lock-outs"
 	struckLockOuts = "lock-outs that met a fault"
+	bulkDrops      = "bulk drops"
 	replicaCalls   = "calls to SQL replicas"
 )
 
@@ -105,8 +106,12 @@ func (e *exercise) lockOut() {
 	proceed()
 	e.expectDestroyed(4*time.Second+dueLimit, list...)
 	e.expectWorking(later)
-	batches := countCalls(e.target.env.Gate.Calls(), sql.IsLockOut)
-	e.record(func(*judge.History) { e.counts[lockOuts] += batches })
+	calls := e.target.env.Gate.Calls()
+	batches := countCalls(calls, sql.IsLockOut)
+	e.record(func(*judge.History) {
+		e.counts[lockOuts] += batches
+		e.counts[bulkDrops] += countCalls(calls, sql.IsBulkDrop)
+	})
 	e.checkTimed(batches > 0, "%d leases were due, and none was locked out", backlog)
 	if rate > 0 {
 		e.expectDeathRate(list, rate)

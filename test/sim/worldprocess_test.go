@@ -134,6 +134,7 @@ func (w *world) report() runReport {
 	}
 	maps.Copy(o.Counts, w.counts)
 	o.Counts[lockOuts] += countCalls(w.facts.Calls, sql.IsLockOut)
+	o.Counts[bulkDrops] += countCalls(w.facts.Calls, sql.IsBulkDrop)
 	o.Counts[replicaCalls] = countCalls(w.facts.Calls, sql.IsAtReplica)
 	if !slices.ContainsFunc(w.lines, func(l line) bool { return l.kind == faultLine }) {
 		o.Counts["seeds without a fault"] = 1

@@ -34,6 +34,6 @@ func (m *Model) awaitBackup(c *client, r *request) bool {
 	ended := c.process.backup
 	m.mu.Unlock()
 
-	changes := r.Op == opCommit || r.Op == opLockOut
+	changes := r.Op == opCommit || r.Op == opLockOut || r.Op == opBulkDrop
 	return !changes || ended == nil || m.await(c, ended, cmp.Or(r.Wait, changeWait[m.options.Flavour]))
 }

@@ -87,7 +87,7 @@ func (m *Model) disconnect(c *client) {
 func (m *Model) pass(c *client, r *request) (resp response, open bool) {
 	call := target.Call{
 		Host: m.options.Name, From: target.Caller(c.conn.RemoteAddr().String()), What: r.describe(),
-		Writes: slices.Contains([]op{opCommit, opKill, opLockOut, opSweep}, r.Op),
+		Writes: slices.Contains([]op{opCommit, opKill, opLockOut, opSweep, opBulkDrop}, r.Op),
 	}
 	if strings.HasSuffix(c.conn.LocalAddr().String(), ":"+replicaPort) {
 		call.What += atReplica
@@ -168,6 +168,8 @@ func (m *Model) execute(c *client, r *request, call target.Call) (resp response)
 		resp = m.lockOut(r.Names, call)
 	case opSweep:
 		m.sweep(c, r.Names, call)
+	case opBulkDrop:
+		resp = m.dropUnused(c, r.Names, call)
 	case opCancel:
 		for _, other := range c.process.clients {
 			if other.id == r.Session && other.waiting {

@@ -18,6 +18,7 @@ var contract = []struct {
 }{
 	{"a drop ends a login and its sessions", dropEndsSessions},
 	{"a lock-out disables logins by their exact names, and ends their sessions", lockOut},
+	{"only PostgreSQL drops in bulk, and only disabled logins without sessions", bulkDrop},
 	{"a repeated creation sets the password", repeatedCreation},
 	{"a creation that fails halfway", halfCreation},
 	{"only PostgreSQL has an expiry, which renewals only extend", expiry},
@@ -74,6 +75,36 @@ func lockOut(t *testing.T, s *subject) {
 	s.wantSessions(other.Name, 1)
 	s.wantLogin(other.Name, other.Secret, true)
 	must(t, srv.Drop(t.Context(), &dialect.Login{Name: l.Name}))
+}
+
+func bulkDrop(t *testing.T, s *subject) {
+	srv, due, enabled, other := s.open(), s.login("a"), s.login("b"), s.login("ab")
+	dropper, ok := srv.(dialect.BulkDropper)
+	if ok != s.postgres {
+		t.Fatalf("the server drops in bulk: %v, want %v", ok, s.postgres)
+	}
+	if !ok {
+		return
+	}
+
+	for _, each := range []*dialect.Login{due, enabled, other} {
+		s.create(srv, each)
+	}
+	_, err := dropper.LockOut(t.Context(), []string{due.Name, other.Name})
+	must(t, err)
+
+	for _, want := range []int{1, 0} {
+		if n, err := dropper.DropUnused(t.Context(), []string{s.mark + "absent", due.Name, enabled.Name}); n != want || err != nil {
+			t.Errorf("got %d, %v, want %d logins dropped", n, err, want)
+		}
+	}
+
+	left, err := srv.Names(t.Context(), s.mark, "", 10)
+	must(t, err)
+	if want := []string{other.Name, enabled.Name}; !slices.Equal(left, want) {
+		t.Errorf("the server has %q, want %q", left, want)
+	}
+	must(t, srv.Drop(t.Context(), &dialect.Login{Name: due.Name}))
 }
 
 func repeatedCreation(t *testing.T, s *subject) {

@@ -22,6 +22,7 @@ const (
 	opKill     op = "kill"     // ends the sessions and the other connections of Name
 	opLockOut  op = "lock out" // disables those of Names that exist, and returns them
 	opSweep    op = "sweep"    // is opKill for all Names; on Postgres only for those that exist
+	opBulkDrop op = "clean up" // drops those of Names that are disabled and have no sessions, and returns them
 	opCancel   op = "cancel"   // ends the connection Session if it waits for a lock or a backup
 	opCommit   op = "commit"   // applies all Steps or none; on Postgres it also releases the connection's locks
 )
@@ -36,7 +37,7 @@ type request struct {
 	After    string        `json:",omitzero"`
 	Limit    int           `json:",omitzero"`
 	Session  int           `json:",omitzero"`
-	Wait     time.Duration `json:",omitzero"` // how long opLock waits for the lock, and opCommit and opLockOut for a backup
+	Wait     time.Duration `json:",omitzero"` // how long opLock waits for the lock, and a change for a backup
 	Idle     time.Duration `json:",omitzero"` // for opLock: the server closes a holder that sends nothing for so long
 }
 
@@ -59,7 +60,7 @@ type response struct {
 	Exists  bool                 `json:",omitzero"` // for opLook: the account exists
 	Until   time.Time            `json:",omitzero"` // for opLook: its expiry
 	Salt    int                  `json:",omitzero"` // for opLook: the salt of the primary password, which differs after each change
-	Names   []string             `json:",omitzero"` // for opList and opLockOut
+	Names   []string             `json:",omitzero"` // for opList, opLockOut and opBulkDrop
 	Logins  []dialect.LoginState `json:",omitzero"` // for opList: one for each of Names
 	Server  string               `json:",omitzero"` // for opIdentify and opRun
 	Session int                  `json:",omitzero"` // for opLogIn: the ID of the connection
