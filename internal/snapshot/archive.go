@@ -2,13 +2,15 @@ package snapshot
 
 import (
 	"archive/tar"
-	"compress/gzip"
+	"bufio"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/klauspost/compress/gzip"
 
 	"github.com/leasehold/leasehold/internal/seal"
 )
@@ -62,11 +64,24 @@ type Cluster struct {
 	SealKey  seal.WrappedKey // the static key that wraps its keyring, for Manifest.SealKey
 }
 
+const (
+	// compressionLevel is low, because much of a state is sealed or random, and no effort makes that smaller.
+	compressionLevel = gzip.BestSpeed
+	// writeBuffer is the size of the pieces in which an archive is written, in bytes.
+	writeBuffer = 256 << 10
+)
+
 // Write writes an archive of body, which must have meta.Size bytes. now is the time of its creation. After an error,
 // readers recognize the output as incomplete.
 func Write(w io.Writer, meta Meta, body io.Reader, of Cluster, ring *seal.Keyring, now time.Time) error {
 	meta.Version = metaVersion
-	zipped := gzip.NewWriter(w)
+
+	// The compressor writes a few hundred bytes at a time, each of which would be a system call or a part of a small frame.
+	buffered := bufio.NewWriterSize(w, writeBuffer)
+	zipped, err := gzip.NewWriterLevel(buffered, compressionLevel)
+	if err != nil {
+		return fmt.Errorf("begin snapshot: %w", err)
+	}
 	archive := tar.NewWriter(zipped)
 
 	text, err := json.Marshal(meta)
@@ -104,7 +119,10 @@ func Write(w io.Writer, meta Meta, body io.Reader, of Cluster, ring *seal.Keyrin
 	if err := archive.Close(); err != nil {
 		return fmt.Errorf("end snapshot: %w", err)
 	}
-	return zipped.Close()
+	if err := zipped.Close(); err != nil {
+		return err
+	}
+	return buffered.Flush()
 }
 
 // sums returns SHA256SUMS in the format of sha256sum.

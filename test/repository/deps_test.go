@@ -337,6 +337,7 @@ var restricted = []struct {
 	{"go.etcd.io/bbolt", []string{"cluster"}},
 	{"github.com/labstack/echo", []string{"httpapi"}},
 	{"github.com/go-json-experiment/json", []string{"httpapi/jsoncodec"}},
+	{"github.com/klauspost/compress", []string{"internal/snapshot"}},
 	{"github.com/tidwall/btree", []string{"fsm/ordered", "fsm/prefixtree"}},
 	{"google.golang.org/protobuf", []string{"fsm"}},
 	{"github.com/hashicorp/hcl", []string{"internal/policy", "internal/config", "cmd/leasehold"}},
