@@ -23,6 +23,9 @@ import (
 // maxSums limits, in bytes, the parts of a snapshot that are kept in memory: its lists of checksums, and its description.
 const maxSums = 1 << 16
 
+// snapshotBuffer is how many bytes of a snapshot are read at a time, and so written to the caller's file.
+const snapshotBuffer = 256 << 10
+
 // Snapshot writes the cluster's state to w, as a gzipped tar archive. Snapshot verifies the checksums in the archive while it copies (see
 // ReadSnapshot), so that after a nil error w holds a complete snapshot. The request is not retried, and goes to another node only until the
 // response has begun. Config.Timeout does not apply, but Config.AttemptTimeout does.
@@ -115,7 +118,7 @@ type SealKeyCopy struct {
 // ReadSnapshot reads a whole archive, compares the parts that SHA256SUMS lists with their checksums, and returns the description. That
 // finds damage, but not a forgery: the sealed checksums are not verified, since that needs the seal key.
 func ReadSnapshot(from io.Reader) (*SnapshotInfo, error) {
-	unzipped, err := gzip.NewReader(bufio.NewReader(from))
+	unzipped, err := gzip.NewReader(bufio.NewReaderSize(from, snapshotBuffer))
 	if err != nil {
 		return nil, fmt.Errorf("open archive: %w", err)
 	}
