@@ -72,35 +72,40 @@ type lister struct {
 func (w *lister) walk(v *fsm.View) {
 	// Each round is one seek, which take asks for after a directory. A round that visits no lease has reached the end of dir.
 	for steps := 0; steps < listSteps && !w.done; {
-		again := false
+		var last *lease.Lease
+		leave := false
 		v.Ascend(w.ns, w.from, func(le *lease.Lease) bool {
 			if !strings.HasPrefix(le.ID, w.dir) {
 				return false
 			}
 			steps++
-			again = true
-			return !w.take(le) && steps < listSteps && len(w.keys) < w.want
+			last, leave = le, w.take(le)
+			return !leave && steps < listSteps && len(w.keys) < w.want
 		})
-		w.done = !again || len(w.keys) >= w.want
+
+		switch {
+		case last == nil || len(w.keys) >= w.want:
+			w.done = true
+		case leave:
+			w.from = w.dir + keyAfter(w.keys[len(w.keys)-1])
+		default:
+			w.from = last.ID + "\x00"
+		}
 	}
 }
 
 // take adds the key of le at this level. It reports whether the walk must skip the rest of a directory, because a seek is
 // cheaper than visiting its leases. Intents are not listed.
 func (w *lister) take(le *lease.Lease) (leave bool) {
-	w.from = le.ID + "\x00"
 	if le.Status == lease.Pending {
 		return false
 	}
 
-	rest := le.ID[len(w.dir):]
-	name, _, isDir := strings.Cut(rest, "/")
-	if !isDir {
-		w.keys = append(w.keys, rest)
-		return false
+	key := le.ID[len(w.dir):]
+	slash := strings.IndexByte(key, '/')
+	if slash >= 0 {
+		key = key[:slash+1]
 	}
-
-	w.keys = append(w.keys, rest[:len(name)+1])
-	w.from = w.dir + name + afterSlash
-	return true
+	w.keys = append(w.keys, key)
+	return slash >= 0
 }

@@ -171,37 +171,34 @@ func (t *Table) Keys(mountID, prefix, from string, now lease.Time, fn func(key s
 // sorted, begins behind after and has at most limit names; more reports whether there are others. Lower levels are skipped without a scan.
 func (t *Table) Level(mountID, prefix, after string, limit int, now lease.Time) (keys []string, more bool) {
 	base := table.Key(mountID, prefix)
-	for from := base + after; ; {
-		// Find the next key that has not expired.
-		key := ""
-		t.byKey.Ascend(from, func(k string, e entry) bool {
-			if !e.expired(now) {
-				key = k
+	from, seek := base+after, true
+
+	// take adds the name of a key. After a folder it ends the scan, and the next one begins behind all keys in that folder: '0' is the byte
+	// after '/'.
+	take := func(key string, e entry) bool {
+		name, inside := strings.CutPrefix(key, base)
+		if !inside || e.expired(now) {
+			return inside
+		}
+		if slash := strings.IndexByte(name, '/'); slash >= 0 {
+			from, seek = base+name[:slash]+"0", true
+			name = name[:slash+1]
+		}
+
+		if name > after {
+			if more = len(keys) >= limit; more {
+				return false
 			}
-			return key == "" && strings.HasPrefix(k, base)
-		})
-
-		name, ok := strings.CutPrefix(key, base)
-		if !ok {
-			return keys, false
+			keys = append(keys, name)
 		}
-
-		// The next round begins behind this name, and behind all keys below it: '0' is the byte after '/'.
-		head, _, below := strings.Cut(name, "/")
-		if below {
-			name, from = head+"/", base+head+"0"
-		} else {
-			from = key + "\x00" // the next possible key
-		}
-
-		if name <= after {
-			continue
-		}
-		if len(keys) >= limit {
-			return keys, true
-		}
-		keys = append(keys, name)
+		return !seek
 	}
+
+	for seek && !more {
+		seek = false
+		t.byKey.Ascend(from, take)
+	}
+	return keys, more
 }
 
 // HasMount reports whether a mount has entries, including expired ones.
