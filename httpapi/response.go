@@ -131,15 +131,16 @@ func (r *response) encode() (err error) {
 		return nil
 	}
 
-	r.encoded, err = json.Marshal(r.Data)
-	if err != nil {
+	if text, ok := r.Data.(route.Encoded); ok {
+		r.encoded = jsoncodec.EscapeHTML(text)
+	} else if r.encoded, err = json.Marshal(r.Data); err != nil {
 		return fmt.Errorf("encode response: %w", err)
 	}
 
 	// Decoded data can take a hundred times the memory of its text, and the budgets count only the text. So it is let go before the response
 	// waits for its client, or for the log to wrap it.
 	if len(r.encoded) > smallValue {
-		r.Data = json.RawMessage(r.encoded)
+		r.Data = route.Encoded(r.encoded)
 	}
 	return nil
 }

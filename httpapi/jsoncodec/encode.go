@@ -2,6 +2,7 @@ package jsoncodec
 
 import (
 	"bytes"
+	"encoding/json"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -34,6 +35,18 @@ func AppendString(b []byte, s string) []byte {
 	// The only error is that invalid UTF-8 was replaced.
 	b, _ = jsontext.AppendQuote(b, s)
 	return b
+}
+
+// EscapeHTML returns JSON with <, > and & as escapes, as json.Marshal writes them. If it has none of them, the result is text itself.
+func EscapeHTML(text []byte) []byte {
+	// Three searches for one byte are many times as fast as one search for three.
+	if bytes.IndexByte(text, '<') < 0 && bytes.IndexByte(text, '>') < 0 && bytes.IndexByte(text, '&') < 0 {
+		return text
+	}
+
+	var escaped bytes.Buffer
+	json.HTMLEscape(&escaped, text)
+	return escaped.Bytes()
 }
 
 // AppendMembers appends the members of an encoded object, each followed by a comma, except for those in without. object must be valid JSON;

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
@@ -65,7 +66,8 @@ func (h *engineHandlers) handleMount(c route.Call) (route.Response, error) {
 	}
 
 	// Advice alone goes into a header, so that the status stays the 204 that programs expect.
-	onlyAdvice := result.Data == nil && len(result.Warnings) == 0 && len(result.Advice) > 0
+	data := dataOf(result)
+	onlyAdvice := data == nil && len(result.Warnings) == 0 && len(result.Advice) > 0
 	if onlyAdvice {
 		for _, text := range result.Advice {
 			c.Advise(field.CleanText(text))
@@ -78,7 +80,7 @@ func (h *engineHandlers) handleMount(c route.Call) (route.Response, error) {
 
 	resp := route.Response{
 		Enveloped:     true,
-		Data:          orNull(result.Data),
+		Data:          data,
 		LeaseDuration: describe.Seconds(result.Duration),
 		MountType:     c.Mount().Type,
 		Warnings:      slices.Concat(result.Warnings, result.Advice),
@@ -131,6 +133,14 @@ func (h *engineHandlers) issued(c route.Call, issued *lessor.Issued, keyed bool,
 		// it again, and may already have it.
 		IsNew: !keyed,
 	}, nil
+}
+
+// dataOf returns the data of an engine's response, in whichever form it has them; nil if there are none.
+func dataOf(result *backend.Response) any {
+	if result.Encoded != nil {
+		return route.Encoded(result.Encoded)
+	}
+	return orNull(result.Data)
 }
 
 // orNull returns data, or an untyped nil if the map is nil. A nil map in an interface would count as data.

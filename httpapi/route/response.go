@@ -48,6 +48,9 @@ type Response struct {
 	Irreversible bool
 }
 
+// Encoded is the Data of a Response that is valid JSON on one line already. It is neither checked nor encoded again.
+type Encoded []byte
+
 // These are the mount types in responses from paths below sys and auth/token.
 const (
 	SystemType = "system"

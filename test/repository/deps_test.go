@@ -336,7 +336,7 @@ var restricted = []struct {
 	{"github.com/hashicorp/raft-boltdb", []string{"cluster"}},
 	{"go.etcd.io/bbolt", []string{"cluster"}},
 	{"github.com/labstack/echo", []string{"httpapi"}},
-	{"github.com/go-json-experiment/json", []string{"httpapi/jsoncodec"}},
+	{"github.com/go-json-experiment/json", []string{"httpapi/jsoncodec", "backend/engine/kv"}},
 	{"github.com/klauspost/compress", []string{"internal/snapshot"}},
 	{"github.com/tidwall/btree", []string{"fsm/ordered", "fsm/prefixtree"}},
 	{"google.golang.org/protobuf", []string{"fsm"}},

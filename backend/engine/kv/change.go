@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -191,20 +190,20 @@ func sweep(ctx context.Context, r *request, m *metadata) error {
 	return nil
 }
 
-// load returns the value of a version that is not gone. ok is false if it was removed meanwhile.
-func (v *version) load(r *request) (value map[string]any, ok bool, err error) {
+// load returns the stored value of a version that is not gone. ok is false if it was removed meanwhile.
+func (v *version) load(r *request) (text []byte, ok bool, err error) {
 	// A value that version 1 of the engine wrote has no entry, and was read with the metadata.
-	text := v.value
+	text = v.value
 	if v.Entry != "" {
 		if text, ok, err = r.Store.Get(valuesBelow(r.Path) + v.Entry); err != nil || !ok {
 			return nil, false, err
 		}
 	}
 
-	if value, err = field.ParseObject(text); err != nil {
-		return nil, false, &lease.Error{Code: lease.Internal, Message: "the value cannot be read", Err: err}
+	if err := checkStored(text); err != nil {
+		return nil, false, err
 	}
-	return value, true, nil
+	return text, true, nil
 }
 
 // written returns the response to a write that has ended with err. If the write succeeded and only old values could not be removed, it just

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -54,9 +55,9 @@ func plainNumber(text string) string {
 	return text
 }
 
-// readVersion returns the requested version of a secret, or the latest one. It passes the value to show, and puts the result into the
-// response under name.
-func readVersion(ctx context.Context, r *request, name string, show func(value map[string]any) any) (*backend.Response, error) {
+// readVersion returns the requested version of a secret, or the latest one. It passes the stored value to show, and puts the JSON that this
+// returns into the response under name.
+func readVersion(ctx context.Context, r *request, name string, show func(text []byte) ([]byte, error)) (*backend.Response, error) {
 	number := r.in.Int("version", 0)
 	if err := r.in.Err(); err != nil {
 		return nil, err
@@ -85,31 +86,51 @@ func readVersion(ctx context.Context, r *request, name string, show func(value m
 		}
 
 		// A deleted or destroyed version gets a 404 that still has its metadata.
-		resp := &backend.Response{Data: map[string]any{name: nil, "metadata": m.describeVersion(v)}}
-		if resp.Gone = v.gone(r.Now); resp.Gone {
-			return resp, nil
+		about := m.describeVersion(v)
+		if v.gone(r.Now) {
+			return &backend.Response{Gone: true, Data: map[string]any{name: nil, "metadata": about}}, nil
 		}
 
-		value, ok, err := v.load(r)
+		text, ok, err := v.load(r)
 		if err != nil {
 			return nil, err
 		}
-		if ok {
-			resp.Data[name] = show(value)
-			return resp, nil
+		if !ok {
+			continue
 		}
+
+		shown, err := show(text)
+		if err != nil {
+			return nil, err
+		}
+		return withMetadata(name, shown, about)
 	}
 	return nil, ctx.Err()
 }
 
+// withMetadata returns the response with the JSON shown under name, and the metadata of its version.
+func withMetadata(name string, shown []byte, about map[string]any) (*backend.Response, error) {
+	metadata, err := field.FormatJSON(about)
+	if err != nil {
+		return nil, &lease.Error{Code: lease.Internal, Message: "the metadata cannot be encoded", Err: err}
+	}
+	return &backend.Response{Encoded: slices.Concat([]byte(`{"`+name+`":`), shown, []byte(`,"metadata":`), metadata, []byte("}"))}, nil
+}
+
 func readData(ctx context.Context, r *request) (*backend.Response, error) {
-	return readVersion(ctx, r, "data", func(value map[string]any) any { return value })
+	return readVersion(ctx, r, "data", func(text []byte) ([]byte, error) { return text, nil })
 }
 
 // readSubkeys returns the names within a value, without what is stored under them.
 func readSubkeys(ctx context.Context, r *request) (*backend.Response, error) {
 	depth := r.in.Int("depth", 0)
-	return readVersion(ctx, r, "subkeys", func(value map[string]any) any { return names(value, depth) })
+	return readVersion(ctx, r, "subkeys", func(text []byte) ([]byte, error) {
+		value, err := parseStored(text)
+		if err != nil {
+			return nil, err
+		}
+		return field.FormatJSON(names(value, depth))
+	})
 }
 
 // names returns the names within an object, down to depth levels, or all if depth is 0 or less. Each name maps to the names below it, or to
@@ -236,12 +257,17 @@ func (v *Versioned) patchData(ctx context.Context, r *request) (*backend.Respons
 			return nil, errNoSecret
 		}
 
-		value, ok, err := latest.load(r)
+		text, ok, err := latest.load(r)
 		if err != nil {
 			return nil, err
 		}
 		if !ok {
 			return nil, lease.Errorf(lease.Internal, "the value of a version is missing")
+		}
+
+		value, err := parseStored(text)
+		if err != nil {
+			return nil, err
 		}
 		return encodeValue(merge(value, changes))
 	})

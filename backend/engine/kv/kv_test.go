@@ -1,6 +1,7 @@
 package kv_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -33,7 +34,22 @@ func (m *mount) request(op backend.Operation, path string, params map[string]any
 }
 
 func (m *mount) handle(op backend.Operation, path string, params map[string]any) (*backend.Response, error) {
-	return m.Handle(context.Background(), m.request(op, path, params))
+	return decoded(m.Handle(context.Background(), m.request(op, path, params)))
+}
+
+// decoded fills in the Data of a response that has them encoded.
+func decoded(resp *backend.Response, err error) (*backend.Response, error) {
+	if resp == nil || resp.Encoded == nil {
+		return resp, err
+	}
+
+	// ParseObject would not do: the response of version 2 is one level deeper than the deepest value.
+	dec := json.NewDecoder(bytes.NewReader(resp.Encoded))
+	dec.UseNumber()
+	if !json.Valid(resp.Encoded) || resp.Data != nil || dec.Decode(&resp.Data) != nil {
+		return nil, fmt.Errorf("got %s beside %v, want only a JSON object", resp.Encoded, resp.Data)
+	}
+	return resp, err
 }
 
 // write writes a value and checks that the response is empty.
@@ -193,6 +209,10 @@ func TestReadShowsHowSoonToReadAgain(t *testing.T) {
 		{"ttl is no duration", lease.MountConfig{}, map[string]any{"ttl": "in the evening"}, std},
 		{"ttl is negative", lease.MountConfig{}, map[string]any{"ttl": "-5m"}, std},
 		{"ttl is a list", lease.MountConfig{}, map[string]any{"ttl": []any{"5m"}}, std},
+		{"ttl is only further down", lease.MountConfig{}, map[string]any{"a": map[string]any{"ttl": "5m"}, "b": []any{"ttl", "5m"}}, std},
+		{"ttl is only a text, or ends a name", lease.MountConfig{}, map[string]any{"a": "ttl", `b"ttl`: "5m", "c": `{"ttl":"5m"}`}, std},
+		{"ttl follows a namesake", lease.MountConfig{}, map[string]any{"a": map[string]any{"ttl": "5m"}, "ttl": "7m"}, 7 * time.Minute},
+		{"a deeper ttl hides no lease", lease.MountConfig{}, map[string]any{"a": map[string]any{"ttl": "1"}, "lease": "1h"}, time.Hour},
 		{"ttl is absurd", lease.MountConfig{}, map[string]any{"ttl": json.Number("99999999999999999")}, field.MaxDuration},
 	} {
 		m := newMount()

@@ -1,35 +1,61 @@
 package kv
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"time"
 	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// read returns the value at the request's path in version 1; nil if there is none.
+// read returns the value at the request's path in version 1, as it is stored; nil if there is none.
 func read(req *backend.Request) (*backend.Response, error) {
 	text, ok, err := req.Store.Get(req.Path)
 	if err != nil || !ok {
 		return nil, err
 	}
 
-	value, err := field.ParseObject(text)
-	if err != nil {
-		return nil, &lease.Error{Code: lease.Internal, Message: "the value cannot be read", Err: err}
+	if err := checkStored(text); err != nil {
+		return nil, err
 	}
-	return &backend.Response{Data: value, Duration: readAgain(req.Mount, value)}, nil
+	return &backend.Response{Encoded: text, Duration: readAgain(req.Mount, text)}, nil
 }
 
-// readAgain returns the interval at which to read the value again. An entry in the value may exceed the mount's limits, since
+// checkStored returns an error for stored data that is not a value, such as the metadata that a read of version 1 finds if the mount has
+// just been upgraded. The braces tell: the seal vouches for the rest, since only encodeValue produces values.
+func checkStored(text []byte) error {
+	if !bytes.HasPrefix(text, []byte("{")) || !bytes.HasSuffix(text, []byte("}")) {
+		return unreadable(errors.New("not a JSON object"))
+	}
+	return nil
+}
+
+// parseStored decodes a stored value.
+func parseStored(text []byte) (map[string]any, error) {
+	value, err := field.ParseObject(text)
+	if err != nil {
+		return nil, unreadable(err)
+	}
+	return value, nil
+}
+
+func unreadable(cause error) error {
+	return &lease.Error{Code: lease.Internal, Message: "the value cannot be read", Err: cause}
+}
+
+// readAgain returns the interval at which to read a stored value again. An entry in the value may exceed the mount's limits, since
 // there is no lease to which they could apply. An entry that is not a duration is ignored.
-func readAgain(m *lease.Mount, value map[string]any) time.Duration {
-	interval, ok := value["ttl"]
+func readAgain(m *lease.Mount, text []byte) time.Duration {
+	interval, ok := member(text, "ttl")
 	if !ok {
-		interval, ok = value["lease"]
+		interval, ok = member(text, "lease")
 	}
 
 	if ok {
@@ -38,6 +64,33 @@ func readAgain(m *lease.Mount, value map[string]any) time.Duration {
 		}
 	}
 	return m.Config.WithDefaults().DefaultTTL
+}
+
+// member returns a member of a stored value, without decoding the others. Its name must need no escapes.
+func member(text []byte, name string) (value any, ok bool) {
+	// Most values have the name nowhere, which a search shows many times as fast as a parser.
+	quoted := []byte(`"` + name + `"`)
+	if !bytes.Contains(text, quoted) {
+		return nil, false
+	}
+
+	// The first token is the opening brace. After an error, the kind of the next one is invalid.
+	dec := jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowDuplicateNames(true))
+	_, _ = dec.ReadToken()
+	for dec.PeekKind() == '"' {
+		next, _ := dec.ReadValue()
+		found := bytes.Equal(next, quoted)
+
+		raw, err := dec.ReadValue()
+		if err != nil {
+			break
+		}
+		if found {
+			alone, err := field.ParseObject(fmt.Appendf(nil, "{%s:%s}", quoted, []byte(raw)))
+			return alone[name], err == nil
+		}
+	}
+	return nil, false
 }
 
 // write replaces the value by all parameters of the request.

@@ -29,7 +29,8 @@ func world(t testing.TB) (*lessortest.World, *lease.Mount) {
 }
 
 func handle(w *lessortest.World, m *lease.Mount, op backend.Operation, path string, params map[string]any) (*backend.Response, error) {
-	return w.Router.Handle(context.Background(), engines.Request{Mount: m, Operation: op, Path: path, Params: params, Token: w.Root()})
+	req := engines.Request{Mount: m, Operation: op, Path: path, Params: params, Token: w.Root()}
+	return decoded(w.Router.Handle(context.Background(), req))
 }
 
 // texts are examples of values.
