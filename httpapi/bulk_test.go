@@ -22,7 +22,8 @@ func TestAStoredValueIsSentLikeOtherData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newKVRig(t)
 		for _, value := range []string{
-			`{"b":[1.50,{"c":null}], "a":"é\u2028\n\/\ud83d\ude42"}`, `{"a":"<"}`, `{">":1}`, `{"a":"&"}`, `{"a":` + bundle + `}`,
+			`{"b":[1.50,{"c":null}], "a":"é\u2028\n\/\ud83d\ude42"}`, `{"a":"<"}`, `{">":1}`, `{"a":"&"}`,
+			`{"a":"` + strings.Repeat(`line\n`, 2000) + `"}`,
 		} {
 			decoded, err := field.ParseObject([]byte(value))
 			if err != nil {
