@@ -204,7 +204,7 @@ func call[T any](ctx context.Context, c *Client, r request) (*Envelope[T], error
 	envelope := &Envelope[T]{job: resp.header.Get(JobHeader), RequestID: resp.header.Get(RequestIDHeader)}
 
 	// A response without a body has its warnings in a header.
-	if len(strings.TrimSpace(string(resp.body))) == 0 {
+	if len(bytes.TrimSpace(resp.body)) == 0 {
 		envelope.Warnings = resp.header.Values(WarningHeader)
 		return envelope, nil
 	}
