@@ -32,7 +32,7 @@ func Read(path string, limit int) ([]byte, error) {
 const markUTF8, markLittle, markBig = "\ufeff", "\xff\xfe", "\xfe\xff"
 
 // ErrBinary is wrapped by the error for a file that is not text.
-var ErrBinary = errors.New("binary, not text")
+var ErrBinary = errors.New("is binary, not text")
 
 // ReadASCII returns the text of a file of at most limit bytes, cleaned up by ASCII. It refuses a file that is not text.
 func ReadASCII(path string, limit int) ([]byte, error) {
@@ -44,7 +44,7 @@ func ReadASCII(path string, limit int) ([]byte, error) {
 	// No text has these control characters. In UTF-16 their bytes can be halves of a letter.
 	isUTF16 := bytes.HasPrefix(data, []byte(markLittle)) || bytes.HasPrefix(data, []byte(markBig))
 	if !isUTF16 && bytes.ContainsAny(data, "\x01\x02\x03\x04\x05\x06") {
-		return nil, fmt.Errorf("%s is %w: save a certificate or its key as PEM, and any other key in base64", path, ErrBinary)
+		return nil, fmt.Errorf("%s %w: save a certificate or its key as PEM, and any other key in base64", path, ErrBinary)
 	}
 	return ASCII(data), nil
 }
