@@ -3,13 +3,13 @@ package httpapi_test
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/httpapi/route"
 )
 
 func TestReadsOfLargeValuesWaitForTheirOwnTenantsTurns(t *testing.T) {
@@ -91,7 +91,7 @@ func TestAnEncodedResponseKeepsOnlyItsText(t *testing.T) {
 	}
 
 	kept, text := httpapi.EncodeData(t, objects)
-	if raw, isText := kept.(json.RawMessage); !isText {
+	if raw, isText := kept.(route.Encoded); !isText {
 		t.Errorf("the response keeps a %T beside its text", kept)
 	} else if !bytes.Equal(raw, text) {
 		t.Errorf("the response keeps %.80s, want its text %.80s", raw, text)
