@@ -36,7 +36,7 @@ func TestContainersAreConfined(t *testing.T) {
 	t.Parallel()
 	c := newClone(t)
 	mounts := map[string][]string{
-		"keys": {"./.compose", "./docker-compose.yml:ro", "backups"},
+		"keys": {"./.compose", "./docker-compose.yml:ro"},
 		"cli":  {"./.compose/ca.pem:ro", "./.compose/root-token:ro"},
 	}
 	for node := range 5 {
