@@ -228,11 +228,14 @@ run_tests() {
   finish_background
 }
 
-# integration_tests TAG: the tests with real servers mostly wait, so the short tests get the race detector beside them. The detector
-# together with real servers or full sizes takes several times as long, and is left to full_sizes.
+# quick_files lists the tests of "make test" that get the race detector in CI. The packages that are left out would take two thirds of its
+# time. The simulation runs their code with the detector, and full_sizes their tests.
+quick_files() { all_files "" | sed -E '\,^\./(httpapi|cluster|expiration|fsm)/[^/]*$,d'; }
+
+# integration_tests TAG: the detector together with real servers or full sizes takes several times as long, and is left to full_sizes.
 integration_tests() {
   beside "tests with real programs" run_files -tags="$1" -timeout=30m -p=2 -parallel=3 <<<"$(tagged_files "$1")"
-  step "short tests with the race detector" with_detector -short <<<"$(raced_files "" "$(all_files "")")"
+  step "short tests with the race detector" with_detector -short <<<"$(raced_files "" "$(quick_files)")"
   finish_background
 }
 

@@ -112,9 +112,10 @@ var fullSized = []string{"TestNoRace", "TestPlain", "TestRace", "TestSized"}
 func TestAReleaseGetsFullSizesAndRealServersWithTheRaceDetector(t *testing.T) {
 	ran, out, _ := makeTest(t, "release", "true", map[string]string{
 		"a/plain_test.go":  tinyTest("", "TestPlain", `if testing.Short() { os.Remove(os.Getenv("RAN") + "/TestPlain") }`),
+		"fsm/fsm_test.go":  tinyTest("//go:build race", "TestTheLargePackages", ""),
 		"a/server_test.go": tinyTest("//go:build integration && race", "TestWithAServer", ""),
 	})
-	if want := append(slices.Clone(fullSized), "TestWithAServer"); !slices.Equal(ran, want) {
+	if want := append(slices.Clone(fullSized), "TestTheLargePackages", "TestWithAServer"); !slices.Equal(ran, want) {
 		t.Errorf("got %v, want %v:\n%s", ran, want, out)
 	}
 }
