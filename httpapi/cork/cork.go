@@ -1,26 +1,28 @@
-// Package cork joins two writes to a connection into one, like Linux's TCP_CORK, but without its system calls.
+// Package cork joins the writes to a connection, like Linux's TCP_CORK, but without its system calls.
 //
-// net/http's HTTP/2 server writes the header of a response and its body separately, however small they are. That costs both ends a
-// second system call, packet and wake-up.
+// net/http's HTTP/2 server writes the header of a response and its body separately, however small they are, and TLS writes a large body
+// in records of 16 KiB. Responses that are ready at the same moment, because they have waited for the same entry of the log, also leave
+// one by one. Each write costs both ends a system call, a packet and a wake-up.
 package cork
 
 import (
 	"context"
 	"crypto/tls"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
 const (
-	// maxHeld is the size of the largest write that is held, in bytes. It is enough for the header of a response.
-	maxHeld = 1 << 10
-	// MaxDelay is how long a write is held if no other follows.
+	// maxHeld is how many bytes a connection holds at most.
+	maxHeld = 48 << 10
+	// MaxDelay is how long a write is held at most.
 	MaxDelay = 5 * time.Millisecond
 )
 
-// Listener accepts connections that Next can cork. It belongs below TLS.
+// Listener accepts connections of type *Conn. It belongs below TLS.
 type Listener struct{ net.Listener }
 
 // Accept implements net.Listener.
@@ -29,13 +31,13 @@ func (l Listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: c}, nil
+	return &Conn{Conn: c}, nil
 }
 
 // connKey is the key of a request's connection in its context.
 type connKey struct{}
 
-// ConnContext stores a connection in the context of its requests, where Next finds it. It is meant for http.Server.ConnContext.
+// ConnContext stores a connection in the context of its requests, where Of finds it. It is meant for http.Server.ConnContext.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	if secure, ok := c.(*tls.Conn); ok {
 		c = secure.NetConn()
@@ -43,46 +45,72 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// Next makes the next write to a request's connection wait for the one after it, at most for MaxDelay. A large write does not wait. A write
-// that still waits when the connection is closed is lost, as the response would be without its second part. Next does nothing if the
-// connection is not from a Listener.
-func Next(ctx context.Context) {
-	if c, ok := ctx.Value(connKey{}).(*conn); ok {
-		c.corked.Store(true)
-	}
+// Of returns the connection of a request, or nil if that is not from a Listener.
+func Of(ctx context.Context) *Conn {
+	c, _ := ctx.Value(connKey{}).(*Conn)
+	return c
 }
 
 // buffers holds the buffers for held writes, which all connections share.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// conn is a connection that can hold back one write.
-type conn struct {
+// Conn is a connection that holds writes back if more are likely to follow. What it still holds when it is closed is lost. That happens
+// only while a request is being served, which the closing breaks anyway.
+type Conn struct {
 	net.Conn
-	corked atomic.Bool // set by Next, and cleared by the next write
+	serving atomic.Int32 // the number of handlers between Begin and End
+	corked  atomic.Bool  // set by Next, and cleared by the next write
 
-	mu    sync.Mutex  // guards the fields below, and keeps writes in order
-	held  *[]byte     // the write that waits; nil if there is none
-	timer *time.Timer // calls flush after MaxDelay; nil before the first write is held
+	mu       sync.Mutex  // guards the fields below, and keeps writes in order
+	held     *[]byte     // the bytes that wait; nil if there are none
+	timer    *time.Timer // calls flush after MaxDelay; nil before the first write is held
+	yielding bool        // a goroutine is in flushSoon
 }
 
+// Begin notes that a handler runs. Until its End, writes wait for the goroutines that are ready to run, which may add to them.
+func (c *Conn) Begin() { c.serving.Add(1) }
+
+// End notes that a handler has returned.
+func (c *Conn) End() { c.serving.Add(-1) }
+
+// Next makes the next write wait for the one after it.
+func (c *Conn) Next() { c.corked.Store(true) }
+
 // Write implements net.Conn.
-func (c *conn) Write(p []byte) (int, error) {
+func (c *Conn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	switch corked := c.corked.Swap(false); {
-	case c.held != nil:
-		c.timer.Stop()
+	// A write that follows held bytes may be the end of a response, so it never waits for the timer alone.
+	corked := c.corked.Swap(false) && c.held == nil
+	mayWait := corked || c.serving.Load() > 0
+	if !mayWait || c.heldBytes()+len(p) > maxHeld {
 		return c.writeAfterHeld(p)
-	case corked && len(p) <= maxHeld:
-		c.hold(p)
-		return len(p), nil
 	}
-	return c.Conn.Write(p)
+
+	c.hold(p)
+	if !corked && !c.yielding {
+		c.yielding = true
+		go c.flushSoon()
+	}
+	return len(p), nil
 }
 
-// hold keeps a copy of p, and starts the timer that flushes it. The caller holds mu.
-func (c *conn) hold(p []byte) {
+// heldBytes returns how many bytes wait. The caller holds mu.
+func (c *Conn) heldBytes() int {
+	if c.held == nil {
+		return 0
+	}
+	return len(*c.held)
+}
+
+// hold keeps a copy of p. The first bytes start the timer that flushes them. The caller holds mu.
+func (c *Conn) hold(p []byte) {
+	if c.held != nil {
+		*c.held = append(*c.held, p...)
+		return
+	}
+
 	c.held = buffers.Get().(*[]byte)
 	*c.held = append((*c.held)[:0], p...)
 
@@ -94,9 +122,14 @@ func (c *conn) hold(p []byte) {
 }
 
 // writeAfterHeld writes the held bytes and p in one write, and returns how much of p it has written. The caller holds mu.
-func (c *conn) writeAfterHeld(p []byte) (int, error) {
+func (c *Conn) writeAfterHeld(p []byte) (int, error) {
+	if c.held == nil {
+		return c.Conn.Write(p)
+	}
+
 	both, before := c.held, len(*c.held)
 	c.held = nil
+	c.timer.Stop()
 	defer buffers.Put(both)
 
 	*both = append(*both, p...)
@@ -104,12 +137,22 @@ func (c *conn) writeAfterHeld(p []byte) (int, error) {
 	return max(n-before, 0), err
 }
 
-// flush writes the held bytes by themselves, because no other write has followed in time.
-func (c *conn) flush() {
+// flushSoon flushes when the other goroutines have had their turn. On a node that is not busy, that is at once.
+func (c *Conn) flushSoon() {
+	runtime.Gosched()
+
+	c.mu.Lock()
+	c.yielding = false
+	c.mu.Unlock()
+	c.flush()
+}
+
+// flush writes the held bytes by themselves.
+func (c *Conn) flush() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	// A write may have taken them just as the timer fired.
+	// A write may have taken them meanwhile.
 	if c.held == nil {
 		return
 	}

@@ -1,9 +1,9 @@
 package cork_test
 
 import (
-	"context"
 	"errors"
 	"net"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -37,16 +37,19 @@ func (s *socket) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func accept(t *testing.T, s *socket) (net.Conn, context.Context) {
+func accept(t *testing.T, s *socket) *cork.Conn {
 	c, err := cork.Listener{Listener: s}.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return c, cork.ConnContext(t.Context(), c)
+	return cork.Of(cork.ConnContext(t.Context(), c))
 }
 
 func TestWrites(t *testing.T) {
-	large := strings.Repeat("x", 2000)
+	// With a second CPU, a flush could come between any two steps.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
+	large := strings.Repeat("x", 50_000)
 	for steps, want := range map[string][]string{
 		"a b":                       {"a", "b"},
 		"cork a":                    nil,
@@ -55,15 +58,28 @@ func TestWrites(t *testing.T) {
 		"cork a cork b c":           {"ab", "c"},
 		"cork a b wait cork c wait": {"ab", "c"},
 		"cork " + large + " b":      {large, "b"},
+
+		"begin a b":                      nil,
+		"begin a b yield c yield":        {"ab", "c"},
+		"begin a end b":                  {"ab"},
+		"begin a " + large:               {"a" + large},
+		"begin begin end cork a b end c": {"abc"},
+		"begin cork a yield":             nil,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := &socket{room: len(large)}
-			c, ctx := accept(t, s)
+			s := &socket{room: 2 * len(large)}
+			c := accept(t, s)
 
 			for step := range strings.FieldsSeq(steps) {
 				switch step {
 				case "cork":
-					cork.Next(ctx)
+					c.Next()
+				case "begin":
+					c.Begin()
+				case "end":
+					c.End()
+				case "yield":
+					synctest.Wait()
 				case "wait":
 					time.Sleep(cork.MaxDelay)
 					synctest.Wait()
@@ -86,13 +102,13 @@ func TestWrites(t *testing.T) {
 func TestAFailedWriteIsNotHidden(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &socket{room: 3}
-		c, ctx := accept(t, s)
-		cork.Next(ctx)
+		c := accept(t, s)
+		c.Next()
 		c.Write([]byte("ab"))
 		if n, err := c.Write([]byte("cd")); n != 1 || err == nil {
 			t.Errorf("the second write: got %d and %v, want 1 and an error", n, err)
 		}
-		cork.Next(ctx)
+		c.Next()
 		c.Write([]byte("abcd"))
 		time.Sleep(cork.MaxDelay)
 		synctest.Wait()
