@@ -56,7 +56,12 @@ func (s *Server) peerRoutes() http.Handler {
 
 // api returns the handler that passes requests to the pipeline. peer means that they come from other nodes.
 func (s *Server) api(peer bool) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.pipeline.serve(w, r, peer) })
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 2 {
+			growStack()
+		}
+		s.pipeline.serve(w, r, peer)
+	})
 }
 
 // closeIfDue is the middleware that ends a client's connection after a response, if the node has too many or sheds them.
@@ -74,16 +79,26 @@ func (s *Server) closeIfDue(next echo.HandlerFunc) echo.HandlerFunc {
 	}
 }
 
-// joinWrites is the middleware that lets the header and the body of a small response share one write over HTTP/2.
+// joinWrites is the middleware that lets responses over HTTP/2 share writes: see package cork.
 func joinWrites(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(ec echo.Context) error {
+		w, r := ec.Response(), ec.Request()
+		if r.ProtoMajor != 2 {
+			return next(ec)
+		}
+		conn := cork.Of(r.Context())
+		if conn == nil {
+			return next(ec)
+		}
+
+		conn.Begin()
+		defer conn.End()
 		err := next(ec)
 
-		// Nothing of such a response has been sent when its handler returns.
-		w, r := ec.Response(), ec.Request()
+		// Nothing of such a response has been sent when its handler returns, so its header can wait for its body.
 		isBuffered := w.Size > 0 && w.Size < bufferedBody
-		if r.ProtoMajor == 2 && r.Method != http.MethodHead && isBuffered {
-			cork.Next(r.Context())
+		if r.Method != http.MethodHead && isBuffered {
+			conn.Next()
 		}
 		return err
 	}
