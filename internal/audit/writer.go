@@ -3,6 +3,7 @@ package audit
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 )
 
@@ -17,6 +18,8 @@ func (d *device) run() {
 	for {
 		select {
 		case <-d.wake:
+			// Go runs the writer right after the first caller. Yielding lets the callers that are ready queue their records for the same write.
+			runtime.Gosched()
 		case <-ticker.C:
 			d.saveHead()
 		case result := <-d.reopenRequests:
