@@ -72,8 +72,13 @@ func TestALargeValueIsNotDecodedForARead(t *testing.T) {
 		} {
 			r.root("PUT", path, body)
 
-			if got, _ := r.allocated("GET", path); got > 4*len(bundle) {
-				t.Errorf("%s: a read allocates %d bytes, want at most four times the value's %d", path, got, len(bundle))
+			if got, _ := r.allocated("GET", path); got > 3*len(bundle) {
+				t.Errorf("%s: a read allocates %d bytes, want at most three times the value's %d", path, got, len(bundle))
+			}
+
+			// So large a value is written between the two halves of its envelope.
+			if got := r.root("GET", path, "").text; !json.Valid([]byte(got)) || !strings.Contains(got, bundle) {
+				t.Errorf("%s: got %.200s, want JSON with the value", path, got)
 			}
 		}
 	})

@@ -22,8 +22,8 @@ type response struct {
 	payload []byte
 	// encoded is the data as JSON; nil until encode has run.
 	encoded []byte
-	// list writes the data of a batch straight to the client, at the offset listAt of the encoded envelope. If it is set, encoded holds
-	// only a summary for the audit devices.
+	// list writes the data straight to the client, at the offset listAt of the encoded envelope. For a batch, encoded then holds only a
+	// summary for the audit devices.
 	list   func(io.Writer) error
 	listAt int
 
@@ -73,6 +73,8 @@ func (p *pipeline) respond(c *call, resp response) error {
 		}
 	}()
 
+	resp.sendInPlace()
+
 	// Nobody will receive a response that cannot be encoded or recorded, so a new lease or token in it is revoked.
 	body, err := resp.append((*buf)[:0], c.id)
 	*buf = body
@@ -97,6 +99,26 @@ func (p *pipeline) respond(c *call, resp response) error {
 	// The client may read slowly, and the budget counts only the body.
 	resp.Data, resp.encoded = nil, nil
 	return resp.writeBody(c.w, body)
+}
+
+// inPlaceFrom is the size, in bytes, from which a copy of the data costs more than two further writes.
+const inPlaceFrom = 128 << 10
+
+// sendInPlace has large data that is encoded already written from where it is, instead of being copied into the envelope.
+func (r *response) sendInPlace() {
+	data := r.encoded
+	isPlainEnvelope := r.Data != nil && r.list == nil && r.payload == nil && r.Unenveloped == nil && !r.TopLevel
+
+	// The budget counts only the length of what waits for a slow client, so data with much spare room is still copied.
+	hasSpareRoom := cap(data) > len(data)+len(data)/8
+	if !isPlainEnvelope || len(data) < inPlaceFrom || hasSpareRoom {
+		return
+	}
+
+	r.list = func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	}
 }
 
 // statusWith returns the status of a response whose encoded form is body.
@@ -179,7 +201,7 @@ func (r *response) appendEnvelope(b []byte, id string) ([]byte, error) {
 	}
 
 	// A large buffer is allocated once. Growing it for the last fields would copy it again.
-	if len(data) > maxPooled {
+	if len(data) > maxPooled && r.list == nil {
 		b = slices.Grow(b, int(r.size())+envelopeRoom)
 	}
 

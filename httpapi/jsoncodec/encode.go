@@ -40,11 +40,13 @@ func AppendString(b []byte, s string) []byte {
 // EscapeHTML returns JSON with <, > and & as escapes, as json.Marshal writes them. If it has none of them, the result is text itself.
 func EscapeHTML(text []byte) []byte {
 	// Three searches for one byte are many times as fast as one search for three.
-	if bytes.IndexByte(text, '<') < 0 && bytes.IndexByte(text, '>') < 0 && bytes.IndexByte(text, '&') < 0 {
+	escapes := bytes.Count(text, []byte("<")) + bytes.Count(text, []byte(">")) + bytes.Count(text, []byte("&"))
+	if escapes == 0 {
 		return text
 	}
 
 	var escaped bytes.Buffer
+	escaped.Grow(len(text) + escapes*len(`u003c`))
 	json.HTMLEscape(&escaped, text)
 	return escaped.Bytes()
 }
