@@ -40,7 +40,11 @@ func (x *Index) EndsBefore(at lease.Time, id string, limit int) []*lease.Lease {
 // ends returns up to limit leases beyond the position (at, id). In ascending order it reads no bucket after until.
 func (x *Index) ends(at lease.Time, id string, until lease.Time, limit int, descending bool) []*lease.Lease {
 	order := func(a, b *lease.Lease) int {
-		n := cmp.Or(cmp.Compare(a.ExpireTime, b.ExpireTime), strings.Compare(a.ID, b.ID))
+		// The IDs are elsewhere in memory, so they are read only if they decide.
+		n := cmp.Compare(a.ExpireTime, b.ExpireTime)
+		if n == 0 {
+			n = strings.Compare(a.ID, b.ID)
+		}
 		if descending {
 			return -n
 		}
@@ -58,10 +62,11 @@ func (x *Index) ends(at lease.Time, id string, until lease.Time, limit int, desc
 		}
 
 		// A bucket holds its leases in no order, so all of them are compared. Whenever too many have gathered, only the first limit
-		// are kept.
+		// are kept, and none that comes after the last of those can matter any more.
 		begin := len(found)
+		var last *lease.Lease
 		for e := x.buckets[second]; e != nil; e = e.next {
-			if order(e.Lease, from) <= 0 {
+			if order(e.Lease, from) <= 0 || (last != nil && order(e.Lease, last) > 0) {
 				continue
 			}
 
@@ -69,6 +74,7 @@ func (x *Index) ends(at lease.Time, id string, until lease.Time, limit int, desc
 			if len(found)-begin >= trimFactor*limit {
 				slices.SortFunc(found[begin:], order)
 				found = found[:begin+limit]
+				last = found[len(found)-1]
 			}
 		}
 
