@@ -38,6 +38,54 @@ func (t *Table) PrefetchRemovals(leases []*lease.Lease) {
 	prefetchLists(records)
 }
 
+// readAhead passes the records of a scan on in groups, and reads the leases of a group together first.
+type readAhead struct {
+	visit func(*Record) bool
+
+	group   [32]*Record
+	waiting int // how many records group has
+	visited int
+}
+
+// add takes the next record, and reports whether the scan goes on. The groups begin small, since many scans end at their first record.
+func (a *readAhead) add(r sorted) bool {
+	a.group[a.waiting] = r.Record
+	a.waiting++
+	if a.waiting < min(a.visited, len(a.group)) {
+		return true
+	}
+	return a.flush()
+}
+
+// flush visits the records that wait, and reports whether the scan goes on.
+func (a *readAhead) flush() bool {
+	group := a.group[:a.waiting]
+	a.waiting, a.visited = 0, a.visited+len(group)
+
+	prefetchIDs(group)
+	for _, r := range group {
+		if !a.visit(r) {
+			return false
+		}
+	}
+	return true
+}
+
+// prefetchIDs reads the leases of records, and their IDs. Each loop goes one pointer further.
+//
+//go:noinline
+func prefetchIDs(records []*Record) (sum int) {
+	for _, r := range records {
+		sum += len(r.Lease.ID) + int(r.Lease.Status)
+	}
+	for _, r := range records {
+		if id := r.Lease.ID; id != "" {
+			sum += int(id[0])
+		}
+	}
+	return sum
+}
+
 // prefetchRecords reads the leases of records, and their neighbours in the due index.
 //
 //go:noinline

@@ -101,15 +101,16 @@ func (t *Table) Within(namespace, prefix, from string, fn func(*lease.Lease) boo
 
 // Scan calls fn with the records of a namespace whose IDs begin with prefix, from an ID on or back from it, while it returns true.
 func (t *Table) Scan(namespace, prefix, from string, back bool, fn func(*Record) bool) {
-	inside := func(r sorted) bool {
-		return r.Lease.Namespace == namespace && strings.HasPrefix(r.Lease.ID, prefix) && fn(r.Record)
-	}
+	ahead := readAhead{visit: func(r *Record) bool {
+		return r.Lease.Namespace == namespace && strings.HasPrefix(r.Lease.ID, prefix) && fn(r)
+	}}
 
 	if back {
-		t.tree.records.Descend(recordAt(namespace, from), inside)
+		t.tree.records.Descend(recordAt(namespace, from), ahead.add)
 	} else {
-		t.tree.records.Ascend(recordAt(namespace, from), inside)
+		t.tree.records.Ascend(recordAt(namespace, from), ahead.add)
 	}
+	ahead.flush()
 }
 
 // Span is a range of ranks in the order of (namespace, ID). It includes From, but not To.
