@@ -262,6 +262,11 @@ var errMoreValues = errors.New("more than one JSON value")
 
 // decodeOne decodes a text that must be exactly one JSON value. Numbers of unknown type become json.Number.
 func decodeOne(text []byte, into any) error {
+	// A list has no such numbers, and may be long. A Decoder would copy it several times.
+	if _, isList := into.(*Envelope[KeyList]); isList {
+		return json.Unmarshal(text, into)
+	}
+
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	if err := decoder.Decode(into); err != nil {
