@@ -94,6 +94,7 @@ func kvJobs(kv kvData) (jobs []job) {
 func followerJobs(kv kvData) []job {
 	mounted := needs(kv.v1.mounted)
 	write, read := put("kv1/fresh", `{"v": "$id"}`), all(get("kv1/fresh"), equals("data.v", "$id"))
+	writeOwn, readOwn := put("kv1/new/$key", `{"v": "$id"}`), get("kv1/new/$key")
 
 	// A standby of OpenBao may answer with an older value. One from Leasehold is a failure.
 	readNew := bySystem(read, soon(read)).atFollower()
@@ -110,5 +111,8 @@ func followerJobs(kv kvData) []job {
 		{name: "follower: read right after a write", calls: 20, clients: 1, needs: mounted, waited: true,
 			do: all(write, startClock, read.atFollower()), check: equals("data.v", "$id"),
 			versus: &alternative{"the leader", all(write, startClock, read)}},
+		{name: "follower: read right after a write, among 64 writers", calls: 1500, clients: 64, needs: mounted, waited: true,
+			do: all(writeOwn, startClock, readOwn.atFollower()), check: equals("data.v", "$id"),
+			versus: &alternative{"the leader", all(writeOwn, startClock, readOwn)}},
 	}
 }
