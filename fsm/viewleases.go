@@ -171,14 +171,14 @@ func (v *View) LargestNames(namespace string, limit int) (largest []NameCount, a
 func (v *View) Logins(fn func(namespace string, login lease.Holder, n Tally)) { v.c.leases.Logins(fn) }
 
 // CountByLabel counts a namespace's leases that have a label with the key, by its value and their stored status. It looks at all leases of
-// the namespace, but holds the state's lock only for a short step at a time.
-func (s *State) CountByLabel(namespace, key string) map[string]*Tally {
+// the namespace, but holds the state's lock only for a short step at a time. It calls rest now and then, without the lock.
+func (s *State) CountByLabel(namespace, key string, rest func()) map[string]*Tally {
 	// Freezing the leases needs the write lock. count then reads the frozen copy, and takes the lock itself.
 	s.mu.Lock()
 	count := s.core.leases.CountByLabel(&s.mu, namespace, key)
 	s.mu.Unlock()
 
-	return count()
+	return count(rest)
 }
 
 // The results of View.Stats; see package prefixtree.

@@ -47,6 +47,7 @@ type responseBudget struct {
 	bytes    *fair.Limit
 	building *fair.Limit // counts the responses that are being built and may be large
 	cpu      *cpuTurns   // for the reads that take no turn of building
+	long     *longReads  // for those that take one
 }
 
 // newResponseBudget returns the budget of a node with this memory limit, which is 0 if it is unknown.
@@ -58,13 +59,15 @@ func newResponseBudget(memoryLimit uint64, inFlight *fair.Pool) *responseBudget 
 
 	// More turns than CPUs would finish no sooner, and every other call would queue behind them at each of its steps. There are at least
 	// two, so that a short list can pass a long one.
-	turns := max(2, min(maxBuilding*size/maxNodeResponseBytes, int64(runtime.GOMAXPROCS(0))))
+	cpus := int64(runtime.GOMAXPROCS(0))
+	turns := max(2, min(maxBuilding*size/maxNodeResponseBytes, cpus))
 
 	// Responses keep their size in a full pool, or the batches that fill it could not deliver what they have waited for.
 	return &responseBudget{
 		bytes:    fair.New(fair.Config{Size: size, Pool: inFlight, Keeps: size}),
 		building: fair.New(fair.Config{Size: turns}),
 		cpu:      newCPUTurns(),
+		long:     newLongReads(cpus, turns),
 	}
 }
 
@@ -216,6 +219,9 @@ func (r *responseBudget) build(c *call, handle func(*call) (response, error)) (r
 		return r.cpu.around(c, handleAndEncode)
 	}
 
+	r.long.present.Add(1)
+	defer r.long.present.Add(-1)
+
 	turn, err := await(c, r.building, r.turnsFor(c))
 	if err != nil {
 		return response{}, err
@@ -224,5 +230,9 @@ func (r *responseBudget) build(c *call, handle func(*call) (response, error)) (r
 
 	// This is for the same reason as in cpuTurns.take.
 	runtime.Gosched()
+
+	unpaced := c.ctx
+	defer func() { c.ctx = unpaced }()
+	c.ctx = r.long.paced(unpaced)
 	return handleAndEncode(c)
 }

@@ -2,11 +2,13 @@ package lessor
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/pace"
 )
 
 const (
@@ -31,7 +33,7 @@ type Group struct {
 // "role", "mount", "namespace" or "label:KEY". Each group is within one namespace. It returns the largest groups first, at most limit of
 // them (zero for DefaultGroups), and the number of all groups. Only labels need a look at all leases. Leases that a job has ended and not
 // marked yet count with their former status, except by namespace, where they count as in Stats.
-func (l *Lessor) CountBy(in []string, by string, limit int, now lease.Time) (largest []Group, total int, err error) {
+func (l *Lessor) CountBy(ctx context.Context, in []string, by string, limit int, now lease.Time) (largest []Group, total int, err error) {
 	switch {
 	case limit < 0 || limit > MaxGroups:
 		return nil, 0, lease.Errorf(lease.Invalid, "limit: %d is not between 1 and %d", limit, MaxGroups)
@@ -43,7 +45,7 @@ func (l *Lessor) CountBy(in []string, by string, limit int, now lease.Time) (lar
 	label, isLabel := strings.CutPrefix(by, "label:")
 	switch {
 	case isLabel && label != "":
-		l.countByLabel(in, label, top)
+		l.countByLabel(ctx, in, label, top)
 	case by == "display_name":
 		l.countByName(in, top)
 	case by == "auth":
@@ -112,9 +114,9 @@ func (l *Lessor) countByRole(in []string, top *ranking) {
 }
 
 // countByLabel adds a group for each value of a label in each of the namespaces. It looks at all their leases.
-func (l *Lessor) countByLabel(in []string, key string, top *ranking) {
+func (l *Lessor) countByLabel(ctx context.Context, in []string, key string, top *ranking) {
 	for _, ns := range in {
-		for value, n := range l.replica.State.CountByLabel(ns, key) {
+		for value, n := range l.replica.State.CountByLabel(ns, key, func() { pace.Rest(ctx) }) {
 			top.add(Group{Key: value, Namespace: ns, Tally: *n})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/pace"
 	"github.com/leasehold/leasehold/lessor/engines"
 )
 
@@ -130,6 +131,7 @@ func (p *searchingPage) fill(ctx context.Context) (more bool, err error) {
 			return false, nil
 		}
 		s.After = found.Next
+		pace.Rest(ctx)
 	}
 	return true, nil
 }

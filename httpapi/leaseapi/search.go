@@ -179,12 +179,9 @@ func (h *leaseHandlers) searchLeases(c route.Call) (route.Response, error) {
 		}}, nil
 	}
 
-	page := client.FoundLeases{Leases: make([]client.FoundLease, 0, len(found.Leases)), Next: found.Next, Username: username,
-		Scope: covered.Scope}
-	for l := range leases {
-		page.Leases = append(page.Leases, fields.Pick(l))
-	}
-	return route.Response{Data: page, Warnings: warnings, MountType: route.SystemType}, nil
+	page := client.FoundLeases{Next: found.Next, Username: username, Scope: covered.Scope}
+	encoded, err := encodeFound(c.Context(), page, fields, leases)
+	return route.Response{Data: encoded, Warnings: warnings, MountType: route.SystemType}, err
 }
 
 // explainSearch records what a search has not covered. none means that it is over, and has found nothing.

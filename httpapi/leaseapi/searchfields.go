@@ -2,12 +2,15 @@ package leaseapi
 
 import (
 	"bufio"
+	"bytes"
+	"context"
 	"encoding/csv"
 	"encoding/json"
 	"io"
 	"iter"
 	"net/http"
 	"strings"
+	"sync"
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
@@ -15,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/leasetable"
+	"github.com/leasehold/leasehold/internal/pace"
 	"github.com/leasehold/leasehold/lessor"
 )
 
@@ -55,6 +59,45 @@ func describeAllFound(found []lessor.FoundLease, in *route.Scope, fields leaseta
 			}
 		}
 	}
+}
+
+// pageBuffers holds the buffers of encodeFound. One that grows with its page leaves several times the page's size as garbage.
+var pageBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// encodeFound returns a page as JSON, with the leases as its list. They are encoded one by one, so that the work can pause.
+func encodeFound(ctx context.Context, page client.FoundLeases, fields leasetable.Choice, found iter.Seq[*client.FoundLease],
+) (route.Encoded, error) {
+	// The list is the first member, so the first closing bracket is its end.
+	page.Leases = []client.FoundLease{}
+	empty, err := json.Marshal(page)
+	if err != nil {
+		return nil, err
+	}
+	listEnd := bytes.IndexByte(empty, ']')
+
+	text := pageBuffers.Get().(*bytes.Buffer)
+	defer pageBuffers.Put(text)
+	text.Reset()
+	text.Write(empty[:listEnd])
+	encoder := json.NewEncoder(text)
+
+	var picked client.FoundLease
+	for l := range found {
+		if text.Len() > listEnd {
+			text.WriteByte(',')
+		}
+
+		// The encoder ends each value with a line break.
+		picked = fields.Pick(l)
+		if err := encoder.Encode(&picked); err != nil {
+			return nil, err
+		}
+		text.Truncate(text.Len() - 1)
+		pace.Rest(ctx)
+	}
+
+	text.Write(empty[listEnd:])
+	return bytes.Clone(text.Bytes()), nil
 }
 
 // writeFound writes leases in one of the formats with a line for each: "ndjson", or else CSV.

@@ -109,7 +109,7 @@ func (h *leaseHandlers) describeAll(found *lessor.Stats) client.LeaseStats {
 
 // countGroups counts the leases in total, and by a property.
 func (h *leaseHandlers) countGroups(c route.Call, covered *route.Scope, by string, limit int) (out client.LeaseStats, err error) {
-	groups, total, err := h.lessor.CountBy(covered.IDs(), by, limit, c.Now())
+	groups, total, err := h.lessor.CountBy(c.Context(), covered.IDs(), by, limit, c.Now())
 	if err != nil {
 		return out, err
 	}

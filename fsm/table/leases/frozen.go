@@ -122,13 +122,17 @@ func (t *Table) Freeze(mu *sync.RWMutex) table.Frozen {
 
 // CountByLabel freezes the leases like Freeze, and returns a function that counts those of a namespace by the value of a label. The
 // function may be called only once, because it ends the freeze.
-func (t *Table) CountByLabel(mu *sync.RWMutex, namespace, key string) func() map[string]*lease.Tally {
+func (t *Table) CountByLabel(mu *sync.RWMutex, namespace, key string) func(rest func()) map[string]*lease.Tally {
 	f := t.tree.freeze(mu)
-	return func() map[string]*lease.Tally {
+	return func(rest func()) map[string]*lease.Tally {
 		defer f.release()
 
-		counts := make(map[string]*lease.Tally)
+		counts, seen := make(map[string]*lease.Tally), 0
 		f.scan(namespace, "", func(l *lease.Lease) bool {
+			if seen++; seen%FrozenStep == 0 {
+				rest()
+			}
+
 			if value, there := l.Labels()[key]; there && l.Namespace == namespace {
 				bump(counts, value, l.Status, 1)
 			}

@@ -17,7 +17,7 @@ func TestFrozenLeasesEnd(t *testing.T) {
 	}
 
 	held := all.Freeze(&mu)
-	all.CountByLabel(&mu, "", "team")()
+	all.CountByLabel(&mu, "", "team")(func() {})
 	if got := kept(); got != 1 {
 		t.Fatalf("old values are kept for %d readers, want only for the snapshot that is in use", got)
 	}
