@@ -55,6 +55,9 @@ func run(args []string) int {
 	ctx, stopHandling := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, func() { time.AfterFunc(signalInterval, stopHandling) })
 
+	if mayCallOthers(args) {
+		loadBuiltInRoots()
+	}
 	return cli.Run(ctx, args, cliOptions())
 }
 
@@ -70,6 +73,7 @@ func cliOptions() cli.Options {
 		Connected:   connectedCommands,
 		CheckPolicy: checkPolicy,
 		NeedsSudo:   httpapi.NeedsSudo,
+		LoadRoots:   loadBuiltInRoots,
 		MountTypes:  all.Types,
 		ImportAPI:   importAPI,
 		Audit:       []*cobra.Command{auditVerifyCommand()},

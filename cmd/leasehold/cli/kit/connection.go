@@ -26,6 +26,9 @@ type globals struct {
 
 // Connection makes the client of a command from flags, environment and token file.
 type Connection struct {
+	// LoadRoots is called for a configuration that names no CA, and so trusts the public ones. It may be nil.
+	LoadRoots func()
+
 	flags     globals
 	out       *Output                  // holds the output format, which is checked before a command connects
 	needsSudo func(*http.Request) bool // reports whether the API requires sudo for a request
@@ -216,6 +219,10 @@ func (conn *Connection) Config() (client.Config, error) {
 	}
 	if g.skipVerify != nil && g.skipVerify.Changed {
 		config.TLS.SkipVerify = g.tls.SkipVerify
+	}
+
+	if namesNoCA := config.TLS.CACert == "" && config.TLS.CAPath == ""; namesNoCA && conn.LoadRoots != nil {
+		conn.LoadRoots()
 	}
 
 	// The token file is read only if neither the flag nor the environment has a token.
