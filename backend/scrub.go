@@ -2,23 +2,23 @@ package backend
 
 import (
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // MaxErrorText limits, in bytes, how much of a target's error message an engine passes on (T12, no secrets in logs and errors).
 const MaxErrorText = 256
 
 // urlQuery matches the query of a URL or path in a text. Its first group is what comes before the query.
-var urlQuery = regexp.MustCompile(`(/[^\s"<>?]*)\?[^\s"<>=]+=[^\s"<>]*`)
+var urlQuery = lazy.Regexp(`(/[^\s"<>?]*)\?[^\s"<>=]+=[^\s"<>]*`)
 
 // Scrub prepares a text that may contain a target's message for the log and for the error of a lease: it removes the secrets
 // and the queries of URLs, which may hold one, puts all on one line and limits the length.
 func Scrub(text string, secrets []string) string {
-	return shorten(urlQuery.ReplaceAllString(withoutSecrets(text, secrets), "$1"))
+	return shorten(urlQuery().ReplaceAllString(withoutSecrets(text, secrets), "$1"))
 }
 
 // ScrubUserMessage is Scrub for a text that a target has written for the caller: its links stay whole.
@@ -40,7 +40,7 @@ func withoutSecrets(text string, secrets []string) string {
 	decoded := slices.Clone(parts)
 	for range maxNesting {
 		for i, part := range decoded {
-			decoded[i] = jsonEscapes.ReplaceAllStringFunc(part, unescape)
+			decoded[i] = jsonEscapes().ReplaceAllStringFunc(part, unescape)
 		}
 		if decoded = splitAt(decoded, secrets); len(decoded) > len(parts) {
 			parts = slices.Clone(decoded)
@@ -65,7 +65,7 @@ func splitAt(parts, secrets []string) []string {
 }
 
 // jsonEscapes matches a run of escapes, so that a surrogate pair stays together.
-var jsonEscapes = regexp.MustCompile(`(?:\\(?:["\\/bfnrt]|u[0-9A-Fa-f]{4}))+`)
+var jsonEscapes = lazy.Regexp(`(?:\\(?:["\\/bfnrt]|u[0-9A-Fa-f]{4}))+`)
 
 // unescape decodes a match of jsonEscapes.
 func unescape(escapes string) (text string) {

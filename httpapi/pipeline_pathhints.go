@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/hints"
 	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/internal/suggest"
@@ -87,7 +87,7 @@ func (c *call) hintOfRevocationForm(err error) string {
 const maxMountDepth = 3
 
 // versionedFolder matches the paths that kv version 2 has, and the paths of other engines that look like them.
-var versionedFolder = regexp.MustCompile(`/(data|metadata|delete|undelete|destroy|subkeys|config)(/|$)`)
+var versionedFolder = lazy.Regexp(`/(data|metadata|delete|undelete|destroy|subkeys|config)(/|$)`)
 
 // hintOfAllowedForm is for a denied request that the token's rules allow in a form which people often miss. Adding a rule would not help
 // then. It depends on the rules alone, and so reveals nothing about the mounts (T29).
@@ -110,7 +110,7 @@ func (c *call) hintOfAllowedForm(err error) string {
 	// The candidates are the path with one data/ less, or with one more after what may be its mount.
 	candidates := []string{strings.Replace(c.path, "/data/data/", "/data/", 1)}
 	segments := strings.SplitN(c.path, "/", maxMountDepth+1)
-	for i := 1; i < len(segments) && !versionedFolder.MatchString(c.path); i++ {
+	for i := 1; i < len(segments) && !versionedFolder().MatchString(c.path); i++ {
 		candidates = append(candidates, strings.Join(segments[:i], "/")+"/data/"+strings.Join(segments[i:], "/"))
 	}
 

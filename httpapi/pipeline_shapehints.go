@@ -3,10 +3,10 @@ package httpapi
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"strings"
 
 	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -85,10 +85,10 @@ func isUnknownLease(err error) bool {
 }
 
 // foreignToken matches the tokens of Vault and OpenBao.
-var foreignToken = regexp.MustCompile(`^(hv[sbr]\.|[sbr]\.\w{24})`)
+var foreignToken = lazy.Regexp(`^(hv[sbr]\.|[sbr]\.\w{24})`)
 
 // identifier matches an accessor and a UUID.
-var identifier = regexp.MustCompile(`^([A-Za-z0-9]{24}(\.\w+)?|[0-9a-f-]{36})$`)
+var identifier = lazy.Regexp(`^([A-Za-z0-9]{24}(\.\w+)?|[0-9a-f-]{36})$`)
 
 // hintOfTokenForm says what is wrong with the text of a token that was refused, "" if it looks like one.
 func hintOfTokenForm(token string) string {
@@ -97,9 +97,9 @@ func hintOfTokenForm(token string) string {
 		return hintOfVariable
 	case strings.ContainsAny(token, "\"'` \t\u00a0\u201c\u201d"):
 		return hintQuotedToken
-	case foreignToken.MatchString(token):
+	case foreignToken().MatchString(token):
 		return hintForeignToken
-	case identifier.MatchString(token):
+	case identifier().MatchString(token):
 		return hintNoToken
 	}
 	return ""

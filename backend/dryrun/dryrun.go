@@ -7,13 +7,13 @@ import (
 	"crypto/rand"
 	"errors"
 	"net"
-	"regexp"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/memstore"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -21,7 +21,7 @@ import (
 // invalid input. Some checks have one message for both the size and the form of a text, so a wrong form matches too. That does no harm,
 // since it also depends on nothing but the request. TestPlanNamesEveryFieldThatIsTooLarge in cmd/leasehold tries the pattern on the
 // messages about many fields of roles.
-var sizeLimit = regexp.MustCompile(`at most \d|more than the \d|longer than \d+ bytes|only uses the first \d|up to \d+ bytes|` +
+var sizeLimit = lazy.Regexp(`at most \d|more than the \d|longer than \d+ bytes|only uses the first \d|up to \d+ bytes|` +
 	`(give|send) \d+ to \d|is not a valid (group name|Kubernetes name|ARN)|is not an (IAM path|ARN|MFA device)`)
 
 // Check makes writes to a new mount, and returns an error if the last one exceeds a size limit or is unsafe. Other refusals are ignored:
@@ -68,7 +68,7 @@ func Check(ctx context.Context, mount lease.Mount, writes ...backend.Request) er
 
 // isAboutSize reports whether an engine has refused a write because something in it is too large.
 func isAboutSize(err *lease.Error) bool {
-	return err.Code == lease.TooLarge || (err.Code == lease.Invalid && sizeLimit.MatchString(err.Error()))
+	return err.Code == lease.TooLarge || (err.Code == lease.Invalid && sizeLimit().MatchString(err.Error()))
 }
 
 // offline is a dial.Dialer that reaches nothing.

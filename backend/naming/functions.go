@@ -6,10 +6,11 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 	"text/template"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // functions returns the functions of Vault's templates. Those that can make a text longer limit their input or their result, so that nested
@@ -84,12 +85,12 @@ func replace(find, with, text string) (string, error) {
 
 // verbs matches the allowed verbs of printf. Widths and argument numbers are not allowed: with them, a short text can produce a
 // long one.
-var verbs = regexp.MustCompile(`%[sdv%]`)
+var verbs = lazy.Regexp(`%[sdv%]`)
 
 // printf formats its arguments as fmt.Sprintf does, but allows only the plain verbs and a result of maxOutput bytes.
 func printf(format string, args ...any) (string, error) {
 	// A percent sign that remains once the allowed verbs are removed begins another verb.
-	if strings.Contains(verbs.ReplaceAllString(format, ""), "%") {
+	if strings.Contains(verbs().ReplaceAllString(format, ""), "%") {
 		return "", fmt.Errorf("printf %q: use %%s, %%d, %%v and %%%% only", cut(format, 32))
 	}
 

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"regexp"
 	"sync"
 
 	"github.com/coreos/go-systemd/v22/journal"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // logsToJournal reports whether standard error is connected to systemd's journal.
@@ -20,7 +20,7 @@ var logsToJournal = sync.OnceValue(func() bool {
 })
 
 // logLevel finds the level in a line of the text log or the JSON log. Only the time precedes it.
-var logLevel = regexp.MustCompile(`level"?[=:]"?([A-Z]+)`)
+var logLevel = lazy.Regexp(`level"?[=:]"?([A-Z]+)`)
 
 // journalPriorities are the prefixes that systemd's journal takes as a line's priority, and removes. Without one, a line counts as info.
 var journalPriorities = map[string]string{"ERROR": "<3>", "WARN": "<4>", "DEBUG": "<7>"}
@@ -31,7 +31,7 @@ type journalWriter struct{ io.Writer }
 // Write implements io.Writer. It receives one whole line.
 func (w journalWriter) Write(line []byte) (int, error) {
 	priority := ""
-	if level := logLevel.FindSubmatch(line); level != nil {
+	if level := logLevel().FindSubmatch(line); level != nil {
 		priority = journalPriorities[string(level[1])]
 	}
 

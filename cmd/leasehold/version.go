@@ -1,8 +1,9 @@
 package main
 
 import (
-	"regexp"
 	"runtime/debug"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // version is the product's semantic version. It is the same for every kind of build. scripts/versions.sh reads it from this line.
@@ -16,7 +17,7 @@ var commit string
 const commitDigits = 12
 
 // pseudoVersion matches the end of a module's pseudo-version, and captures the commit in it.
-var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})$`)
+var pseudoVersion = lazy.Regexp(`[-.]\d{14}-([0-9a-f]{12})$`)
 
 // builtFrom returns the commit of this binary, with "-dirty" if there were uncommitted changes; "" if it is not known.
 func builtFrom() string {
@@ -41,7 +42,7 @@ func recordedCommit(build *debug.BuildInfo) string {
 	}
 
 	// A module that was fetched at an untagged commit has the commit at the end of its version.
-	if match := pseudoVersion.FindStringSubmatch(build.Main.Version); match != nil {
+	if match := pseudoVersion().FindStringSubmatch(build.Main.Version); match != nil {
 		return match[1]
 	}
 	return ""

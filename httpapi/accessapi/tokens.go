@@ -2,7 +2,6 @@ package accessapi
 
 import (
 	"log/slog"
-	"regexp"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
@@ -11,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/describe"
 	"github.com/leasehold/leasehold/httpapi/param"
 	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/barrier"
@@ -52,12 +52,12 @@ var newTokenFields = []field.Field{
 }
 
 // notInDisplayName matches the characters that become a dash in a display name.
-var notInDisplayName = regexp.MustCompile("[^a-zA-Z0-9-]")
+var notInDisplayName = lazy.Regexp("[^a-zA-Z0-9-]")
 
 // canonicalDisplayName returns a display name as the new token will have it, but without the prefix "token-". Policy rules compare that
 // form.
 func canonicalDisplayName(name string) string {
-	return strings.TrimSuffix(notInDisplayName.ReplaceAllString(name, "-"), "-")
+	return strings.TrimSuffix(notInDisplayName().ReplaceAllString(name, "-"), "-")
 }
 
 // createToken serves auth/token/create and create-orphan.

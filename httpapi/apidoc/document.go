@@ -59,8 +59,8 @@ func Document(routes []Route) ([]byte, error) {
 	for i := range routes {
 		d.route(&routes[i])
 	}
-	for i := range engineRoutes {
-		d.engine(&engineRoutes[i])
+	for _, route := range engineRoutes() {
+		d.engine(&route)
 	}
 	d.finish()
 

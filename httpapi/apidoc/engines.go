@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/all"
@@ -24,8 +25,8 @@ type engineRoute struct {
 	help string
 }
 
-// engineRoutes contains the paths of all engines.
-var engineRoutes = listEngines()
+// engineRoutes returns the paths of all engines.
+var engineRoutes = sync.OnceValue(listEngines)
 
 // listEngines returns the routes of all engines and their variants. A variant is documented under its first alias.
 func listEngines() []engineRoute {

@@ -46,8 +46,9 @@ func EngineHelp(engine, path string, fields func(method string) *field.Table) st
 	// Collect the methods by path. The paths keep the order of the engine's routes.
 	var order []string
 	lines := make(map[string][]MethodHelp)
-	for i := range engineRoutes {
-		e := &engineRoutes[i]
+	routes := engineRoutes()
+	for i := range routes {
+		e := &routes[i]
 		if e.engine != engine || (path != "" && !matchesTemplate(e.path, path)) {
 			continue
 		}

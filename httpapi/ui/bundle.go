@@ -4,16 +4,17 @@ import (
 	"bytes"
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // These match the lines of a module that bundle rewrites: `import * as NAME from "FILE";` or `import { NAMES } from "FILE";`, and an
 // exported declaration. otherLine finds the imports and exports that remain afterwards.
 var (
-	importLine = regexp.MustCompile(`(?m)^import (?:\* as (\w+)|\{ ([^}]+) \}) from "([^"]+)";$`)
-	exportLine = regexp.MustCompile(`(?m)^export ((?:const|class|function|async function\*?) (\w+))`)
-	otherLine  = regexp.MustCompile(`(?m)^(?:import|export)\b.*`)
+	importLine = lazy.Regexp(`(?m)^import (?:\* as (\w+)|\{ ([^}]+) \}) from "([^"]+)";$`)
+	exportLine = lazy.Regexp(`(?m)^export ((?:const|class|function|async function\*?) (\w+))`)
+	otherLine  = lazy.Regexp(`(?m)^(?:import|export)\b.*`)
 )
 
 // bundle combines a module and everything that it imports into one, so that a browser's first visit needs one request instead of one for
@@ -40,28 +41,28 @@ func bundle(texts map[string][]byte, name string) ([]byte, error) {
 		}
 
 		// A module's imports run before it, so they are written first.
-		for _, m := range importLine.FindAllSubmatch(text, -1) {
+		for _, m := range importLine().FindAllSubmatch(text, -1) {
 			if err := add(path.Join(path.Dir(name), string(m[3]))); err != nil {
 				return err
 			}
 		}
 
 		var exports []string
-		for _, m := range exportLine.FindAllSubmatch(text, -1) {
+		for _, m := range exportLine().FindAllSubmatch(text, -1) {
 			exports = append(exports, string(m[2]))
 		}
 
 		// An import becomes a constant that is taken from the other module's result, and an export becomes a plain declaration.
-		text = importLine.ReplaceAllFunc(text, func(line []byte) []byte {
-			m := importLine.FindSubmatch(line)
+		text = importLine().ReplaceAllFunc(text, func(line []byte) []byte {
+			m := importLine().FindSubmatch(line)
 			names := string(m[1])
 			if names == "" {
 				names = "{ " + strings.ReplaceAll(string(m[2]), " as ", ": ") + " }"
 			}
 			return fmt.Appendf(nil, "const %s = %s;", names, moduleName(path.Join(path.Dir(name), string(m[3]))))
 		})
-		text = exportLine.ReplaceAll(text, []byte("$1"))
-		if line := otherLine.Find(text); line != nil {
+		text = exportLine().ReplaceAll(text, []byte("$1"))
+		if line := otherLine().Find(text); line != nil {
 			return fmt.Errorf("%s: %q is in no form that is known here", name, line)
 		}
 

@@ -13,13 +13,13 @@ import (
 	"mime"
 	"net/http"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // prefix is the path of the web interface.
@@ -97,7 +97,7 @@ func load() (site, error) {
 	sum.Write(texts[mainModule])
 
 	s := site{version: hex.EncodeToString(sum.Sum(nil)[:8]), files: make(map[string]*file)}
-	texts[indexFile] = reference.ReplaceAll(texts[indexFile], []byte(`$1="`+s.version+`/$2"`))
+	texts[indexFile] = reference().ReplaceAll(texts[indexFile], []byte(`$1="`+s.version+`/$2"`))
 
 	for name, text := range texts {
 		if s.files[name], err = newFile(name, text); err != nil {
@@ -108,8 +108,8 @@ func load() (site, error) {
 }
 
 var (
-	reference     = regexp.MustCompile(`\b(href|src)="([^"]+)"`) // matches a reference to a file in HTML
-	versionFolder = regexp.MustCompile(`^[0-9a-f]{16}$`)         // matches the version of any build
+	reference     = lazy.Regexp(`\b(href|src)="([^"]+)"`) // matches a reference to a file in HTML
+	versionFolder = lazy.Regexp(`^[0-9a-f]{16}$`)         // matches the version of any build
 )
 
 // find returns the file of a path below /ui/, nil if there is none, and its Cache-Control header.
@@ -122,7 +122,7 @@ func find(name string) (f *file, cacheControl string) {
 	folder, rest, _ := strings.Cut(name, "/")
 	switch {
 	// Outside of a version's folder the content can change. The browser may cache it, but must check it at each use.
-	case !versionFolder.MatchString(folder):
+	case !versionFolder().MatchString(folder):
 		return s.files[name], "no-cache"
 
 	// The references in indexFile are relative, and would not work from inside the folder.

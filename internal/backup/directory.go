@@ -8,13 +8,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // ErrSeveralClusters means that it is not clear whose backup is meant.
@@ -73,7 +74,7 @@ func ReadDir(ctx context.Context, dir string) (files []File, err error) {
 }
 
 // timeInName finds the time in the name of a scheduled snapshot or an upload.
-var timeInName = regexp.MustCompile(`\d{8}T\d{6}\.\d{3}Z`)
+var timeInName = lazy.Regexp(`\d{8}T\d{6}\.\d{3}Z`)
 
 // read fills in the size, the time and the header of f.
 func (f *File) read() error {
@@ -84,7 +85,7 @@ func (f *File) read() error {
 
 	// If the header cannot be read, the file is dated by its name, or else by its last change, which may be that of a copy.
 	f.Size, f.Taken = info.Size(), info.ModTime()
-	if named, err := time.Parse("20060102T150405.000Z", timeInName.FindString(info.Name())); err == nil {
+	if named, err := time.Parse("20060102T150405.000Z", timeInName().FindString(info.Name())); err == nil {
 		f.Taken = named
 	}
 

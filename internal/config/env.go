@@ -1,16 +1,16 @@
 package config
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease/spelling"
 )
 
 // serviceLink matches the variables, with their values, that Kubernetes sets for each service of a namespace. Those of a service
 // named leasehold look like settings.
-var serviceLink = regexp.MustCompile(`^\w+_(SERVICE_HOST=|SERVICE_PORT(_\w+)?=|PORT=(tcp|udp|sctp)://|PORT_\d+_(TCP|UDP|SCTP)(_[A-Z]+)?=)`)
+var serviceLink = lazy.Regexp(`^\w+_(SERVICE_HOST=|SERVICE_PORT(_\w+)?=|PORT=(tcp|udp|sctp)://|PORT_\d+_(TCP|UDP|SCTP)(_[A-Z]+)?=)`)
 
 // loadEnv sets the keys that have a variable in environ. An empty variable counts as unset.
 func (l *Loader) loadEnv(environ []string) {
@@ -26,7 +26,7 @@ func (l *Loader) loadEnv(environ []string) {
 			l.set(Settings[i].Key, value, name)
 		case i >= 0:
 			l.checkEmptyVariable(Settings[i], name)
-		case value != "" && !serviceLink.MatchString(pair):
+		case value != "" && !serviceLink().MatchString(pair):
 			l.noteUnknown(name)
 		}
 	}

@@ -153,7 +153,7 @@ func (l *Loader) located(at hcl.Range, text string) string {
 		end = start + n
 	}
 
-	if secretLine.Match(l.src[begin:end]) {
+	if secretLine().Match(l.src[begin:end]) {
 		return fmt.Sprintf("%s:%d:%d: %s", l.file, at.Start.Line, at.Start.Column, text)
 	}
 

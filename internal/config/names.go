@@ -1,8 +1,9 @@
 package config
 
 import (
-	"regexp"
 	"slices"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // secretSettings are the settings whose values must not appear on a screen or in a log.
@@ -12,7 +13,7 @@ var secretSettings = []string{
 }
 
 // secretLine matches a line of a file that sets one of the secretSettings, or has a secret age key or a URL with a password or a query.
-var secretLine = regexp.MustCompile(
+var secretLine = lazy.Regexp(
 	`\b(bootstrap_root_token|join_token|(aws_)?session_token|aws_secret_access_key|secret_key|(previous_)?token)\b` +
 		`|AGE-SECRET-KEY|:[^\s"]*[@?]`)
 

@@ -2,12 +2,12 @@ package config
 
 import (
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 const trustedProxiesSetting = "listener.x_forwarded_for_authorized_addrs"
@@ -47,7 +47,7 @@ func encoding(decoders string) string {
 	return first
 }
 
-var headerName = regexp.MustCompile(`^[A-Za-z0-9-]+$`)
+var headerName = lazy.Regexp(`^[A-Za-z0-9-]+$`)
 
 // proxies checks the settings for proxies, which are only useful together.
 func (c *checker) proxies() {
@@ -80,7 +80,7 @@ func (c *checker) proxies() {
 	// The remaining cases are about the header for certificates, which is optional.
 	case l.ClientCertHeader == "":
 	// That header must have a valid name, and must not be one of Vault's or Leasehold's own, or carry the token or the client's address.
-	case !headerName.MatchString(name) || strings.HasPrefix(name, "X-Vault-") || strings.HasPrefix(name, "X-Leasehold-") ||
+	case !headerName().MatchString(name) || strings.HasPrefix(name, "X-Vault-") || strings.HasPrefix(name, "X-Leasehold-") ||
 		name == "Authorization" || (name == "X-Forwarded-For" && l.ForwardedClientAddr):
 		c.fault(header, "%q cannot be used: choose a header that nothing else uses, such as X-Client-Cert", l.ClientCertHeader)
 

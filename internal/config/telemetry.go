@@ -2,14 +2,15 @@ package config
 
 import (
 	"net/url"
-	"regexp"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // metricsPrefix matches a valid prefix of a Prometheus name.
-var metricsPrefix = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_]*$`)
+var metricsPrefix = lazy.Regexp(`^[a-zA-Z][a-zA-Z0-9_]*$`)
 
 func (c *checker) telemetry() {
-	if p := c.Telemetry.MetricsPrefix; !metricsPrefix.MatchString(p) {
+	if p := c.Telemetry.MetricsPrefix; !metricsPrefix().MatchString(p) {
 		c.fault("telemetry.metrics_prefix", "%q is not a valid metric prefix: use letters, digits and underscores, a letter first", p)
 	}
 	if e := c.Telemetry.OTLPEndpoint; e != "" && !collectorURL(e) {

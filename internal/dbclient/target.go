@@ -13,12 +13,12 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // tlsMode is how much a connection demands of TLS.
@@ -107,7 +107,7 @@ func (t *Target) tlsName(option string) string {
 }
 
 // hostName matches a host's name. It excludes what a client would read as an option, a socket or a list of hosts.
-var hostName = regexp.MustCompile(`^\w[\w.-]*$`)
+var hostName = lazy.Regexp(`^\w[\w.-]*$`)
 
 // Parse reads a client_url, with or without an account. The URL may contain a password, so the errors quote nothing of it but the name of
 // an option.
@@ -131,7 +131,7 @@ func Parse(text string) (*Target, error) {
 		}
 	}
 
-	if address, err := netip.ParseAddr(t.host); !hostName.MatchString(t.host) && (err != nil || address.Zone() != "") {
+	if address, err := netip.ParseAddr(t.host); !hostName().MatchString(t.host) && (err != nil || address.Zone() != "") {
 		return nil, errors.New("the host in client_url is neither a name nor an IP address")
 	}
 

@@ -9,12 +9,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/seal"
 )
 
@@ -113,7 +113,7 @@ func (s Source) Refresh(ctx context.Context, present seal.Copy, key *seal.Static
 
 	// Encrypting is the only way to learn the version without further rights. An account that may only decrypt keeps the present copy.
 	made, err := s.Wrap(ctx, key)
-	if err != nil || bytes.Equal(transitVersion.Find(made.Data), transitVersion.Find(present.Data)) {
+	if err != nil || bytes.Equal(transitVersion().Find(made.Data), transitVersion().Find(present.Data)) {
 		return present
 	}
 	return made
@@ -149,12 +149,12 @@ func (s Source) unwrap(ctx context.Context, c seal.Copy) (*seal.StaticKey, error
 }
 
 // keyText matches a key in base64, and the longer text that results when that is encoded once more for a request.
-var keyText = regexp.MustCompile(`[A-Za-z0-9+/]{60,}|[A-Za-z0-9+/]{43}=`)
+var keyText = lazy.Regexp(`[A-Za-z0-9+/]{60,}|[A-Za-z0-9+/]{43}=`)
 
 // withoutKeys returns a message of a source as a short line, with everything redacted that looks like a key. A proxy may repeat its input,
 // and a script may trace its commands.
 func withoutKeys(message string) string {
-	return fmt.Sprintf("%.500s", strings.Join(strings.Fields(keyText.ReplaceAllString(message, seal.Redacted)), " "))
+	return fmt.Sprintf("%.500s", strings.Join(strings.Fields(keyText().ReplaceAllString(message, seal.Redacted)), " "))
 }
 
 // explain replaces the error of a call whose deadline has passed by one that says so.

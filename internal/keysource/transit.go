@@ -12,10 +12,10 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/textfile/rawfile"
 )
@@ -106,10 +106,10 @@ type transitResponse struct {
 var (
 	// transitKeyName finds the name of the key at the end of a source's name. That comes from a copy and becomes part of a URL, so the
 	// pattern matches nothing that could lead to another route.
-	transitKeyName = regexp.MustCompile(`/(\w[\w.-]*)$`)
+	transitKeyName = lazy.Regexp(`/(\w[\w.-]*)$`)
 
 	// transitVersion finds the version of the key in a ciphertext.
-	transitVersion = regexp.MustCompile(`^\w+:v\d+:`)
+	transitVersion = lazy.Regexp(`^\w+:v\d+:`)
 )
 
 // encrypt implements cipher.
@@ -122,7 +122,7 @@ func (t transitCipher) encrypt(ctx context.Context, plaintext []byte) ([]byte, s
 // key_name can change between two starts.
 func (t transitCipher) decrypt(ctx context.Context, c seal.Copy) ([]byte, error) {
 	keys := []string{t.KeyName}
-	if used := transitKeyName.FindStringSubmatch(c.Source); used != nil && used[1] != t.KeyName {
+	if used := transitKeyName().FindStringSubmatch(c.Source); used != nil && used[1] != t.KeyName {
 		keys = append(keys, used[1])
 	}
 

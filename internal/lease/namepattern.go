@@ -1,8 +1,9 @@
 package lease
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // The name of a credential at its target, such as a database user, has the cluster's mark and the beginning of the random part of its
@@ -22,10 +23,10 @@ const (
 
 var (
 	// longWord matches the words of a name that are long enough to contain its random part.
-	longWord = regexp.MustCompile(`[a-z0-9]{10,}`)
+	longWord = lazy.Regexp(`[a-z0-9]{10,}`)
 	// wordsAfterMark matches the cluster's mark, and captures the rest of the name. It stops at whatever a log or a client has added, such
 	// as a quote, "…" or "@host".
-	wordsAfterMark = regexp.MustCompile(`lh[-_][a-z0-9]+[-_]([a-z0-9_-]*)`)
+	wordsAfterMark = lazy.Regexp(`lh[-_][a-z0-9]+[-_]([a-z0-9_-]*)`)
 )
 
 // NamePattern finds the lease that a credential's name belongs to, by its ID alone. The zero value has no name.
@@ -41,10 +42,10 @@ func ParseName(name string) (NamePattern, error) {
 	}
 
 	folded := strings.ToLower(name)
-	p := NamePattern{words: strings.Join(longWord.FindAllString(folded, -1), " ")}
+	p := NamePattern{words: strings.Join(longWord().FindAllString(folded, -1), " ")}
 
 	// In a name that was cut short, the last word may be the beginning of the random part, and too short for longWord.
-	if match := wordsAfterMark.FindStringSubmatch(folded); match != nil {
+	if match := wordsAfterMark().FindStringSubmatch(folded); match != nil {
 		last := match[1][strings.LastIndexAny(match[1], "-_")+1:]
 		if len(last) >= minRandomInCutName && len(last) < randomInName {
 			p.cutWord = last

@@ -2,11 +2,11 @@ package policy
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -199,16 +199,16 @@ func (s *maskedRules) grantFreely(pattern string) bool {
 
 var (
 	// plusInName matches a "+" that is plausibly a character of a name, as in "ann+test", "c++" and "+4930".
-	plusInName = regexp.MustCompile(`[\pL\pN]\+[\pL\pN]|[\pL\pN]\+\+|\+\pN`)
+	plusInName = lazy.Regexp(`[\pL\pN]\+[\pL\pN]|[\pL\pN]\+\+|\+\pN`)
 	// wildcardDomain matches the name of a certificate such as "*.example.com", in which the "*" is meant literally.
-	wildcardDomain = regexp.MustCompile(`^\*(\.[\w-]+)+\.[a-z]{2,}$`)
+	wildcardDomain = lazy.Regexp(`^\*(\.[\w-]+)+\.[a-z]{2,}$`)
 	// namePrefix matches a pattern whose first wildcard ends a segment after other text, and before further segments.
-	namePrefix = regexp.MustCompile(`^([^*+]*[^*+/])[*+]/`)
+	namePrefix = lazy.Regexp(`^([^*+]*[^*+/])[*+]/`)
 
-	manySlashes  = regexp.MustCompile(`//+`)
-	policyByName = regexp.MustCompile(`(?s)^(sys/policies/acl/|sys/policy/)(.*)`)
+	manySlashes  = lazy.Regexp(`//+`)
+	policyByName = lazy.Regexp(`(?s)^(sys/policies/acl/|sys/policy/)(.*)`)
 	// systemObject matches the path of a mount, a namespace, a prefix to revoke or the like with a final slash, as lists show them.
-	systemObject = regexp.MustCompile(
+	systemObject = lazy.Regexp(
 		`^(sys/(mounts|auth|audit|namespaces|policies/acl|policy|(leases/)?revoke-(prefix|force))|auth/token/(create|roles))/.+/$`)
 )
 
@@ -225,18 +225,18 @@ func respellText(pattern string) (found respelling) {
 	}
 
 	correct(strings.TrimSpace(pattern), "white space at its ends is part of the path")
-	correct(manySlashes.ReplaceAllString(pattern, "/"), "no path has two slashes in a row")
-	if systemObject.MatchString(pattern) {
+	correct(manySlashes().ReplaceAllString(pattern, "/"), "no path has two slashes in a row")
+	if systemObject().MatchString(pattern) {
 		correct(strings.TrimSuffix(pattern, "/"), onlyLists)
 	}
-	if parts := policyByName.FindStringSubmatch(pattern); parts != nil {
+	if parts := policyByName().FindStringSubmatch(pattern); parts != nil {
 		correct(parts[1]+strings.ToLower(parts[2]), "the names of policies are in lower case")
 	}
 	correct(withWholeWildcards(pattern, "*"), "a * is a wildcard only at the end, and + stands for one segment")
 	correct(withWholeWildcards(pattern, "+"), "a + is a wildcard only as a whole segment")
 
 	// For "team-*/key", the prefix "team-*" may be closer to what is meant than "+/key".
-	if prefix := namePrefix.FindStringSubmatch(written); prefix != nil && found.meant != "" && found.meant != prefix[1]+"*" {
+	if prefix := namePrefix().FindStringSubmatch(written); prefix != nil && found.meant != "" && found.meant != prefix[1]+"*" {
 		found.other = prefix[1] + "*"
 	}
 	return found
@@ -248,7 +248,7 @@ func withWholeWildcards(pattern, wildcard string) string {
 	segments := strings.Split(body, "/")
 	for i, segment := range segments {
 		at := strings.Index(segment, wildcard)
-		isName := wildcardDomain.MatchString(segment) || (wildcard == "+" && plusInName.MatchString(segment))
+		isName := wildcardDomain().MatchString(segment) || (wildcard == "+" && plusInName().MatchString(segment))
 		switch {
 		case at < 0 || segment == "+" || isName:
 		// The closing "*" cannot follow a "+", so it moves forward instead.
@@ -280,7 +280,7 @@ func respellAt(pattern string, placeOf func(path string) Place) respelling {
 
 	var why string
 	switch {
-	case systemObject.MatchString(strings.TrimPrefix(pattern, place.Namespace)):
+	case systemObject().MatchString(strings.TrimPrefix(pattern, place.Namespace)):
 		return respelling{why: onlyLists, meant: strings.TrimSuffix(pattern, "/"), place: place}
 	case place.Mount == "" || !ok || inMount == "":
 		return respelling{}

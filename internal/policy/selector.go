@@ -2,10 +2,10 @@ package policy
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -17,7 +17,7 @@ const (
 
 // accessorForm matches the accessors of auth mounts. Such a name never stands for a path: otherwise a mount that is enabled at
 // the accessor of another would get the rights of that one's logins.
-var accessorForm = regexp.MustCompile(`^auth_[^/.]+_[0-9a-f]{8}$`)
+var accessorForm = lazy.Regexp(`^auth_[^/.]+_[0-9a-f]{8}$`)
 
 // AuthMount is an auth mount as a template names it.
 type AuthMount struct {
@@ -76,7 +76,7 @@ func parseSelector(text string, line int) (selector, error) {
 	}
 
 	s := selector{text: text, mount: AuthMount{Name: mount}, key: key}
-	if accessorForm.MatchString(mount) {
+	if accessorForm().MatchString(mount) {
 		return s, nil
 	}
 

@@ -6,8 +6,9 @@ package suggest
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 
 // command matches the name of a command with what is around it. Texts also quote targets, where "leasehold" is the usual name of an
 // account, so a command must begin the text or be introduced as one: by a quotation mark, a colon, "run" or "or".
-var command = regexp.MustCompile(`((?:^|["']|: |run |or )leasehold (?:` + inNamespace + `|(` + inRoot + `)))( -namespace=|[ "',;]|$)`)
+var command = lazy.Regexp(`((?:^|["']|: |run |or )leasehold (?:` + inNamespace + `|(` + inRoot + `)))( -namespace=|[ "',;]|$)`)
 
 // InNamespace adds -namespace to the commands in a text that inNamespace lists. namespace is a full path, such as "shop/eu/". If it is
 // empty, the text is returned unchanged, as is a command whose name is already followed by -namespace. The commands that inRoot lists get
@@ -31,9 +32,9 @@ func InNamespace(text, namespace string) string {
 		return text
 	}
 
-	return command.ReplaceAllStringFunc(text, func(match string) string {
+	return command().ReplaceAllStringFunc(text, func(match string) string {
 		// The groups are the command with what introduces it, the command again if it is one of inRoot, and what follows it.
-		groups := command.FindStringSubmatch(match)
+		groups := command().FindStringSubmatch(match)
 		name, rootOnly, next := groups[1], groups[2] != "", groups[3]
 
 		switch {
@@ -52,11 +53,11 @@ func Flag(namespace string) string {
 }
 
 // plainWord matches a text that a shell takes as one argument without quotes.
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+var plainWord = lazy.Regexp(`^[\w@%+=:,./-]+$`)
 
 // Word returns text as one argument for a shell. A plain word is not quoted.
 func Word(text string) string {
-	if plainWord.MatchString(text) {
+	if plainWord().MatchString(text) {
 		return text
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"

@@ -3,12 +3,13 @@ package tokens
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // accessorForm matches an accessor. Those of Vault may end in the ID of a namespace.
-var accessorForm = regexp.MustCompile(fmt.Sprintf(`^[A-Za-z0-9]{%d}(\.[A-Za-z0-9]+)?$`, accessorLen))
+var accessorForm = lazy.Regexp(fmt.Sprintf(`^[A-Za-z0-9]{%d}(\.[A-Za-z0-9]+)?$`, accessorLen))
 
 // CheckBearer returns why a text that no token has cannot be the secret of a token that is gone, nil if it can. The error does not quote
 // the text. A chosen secret may be almost anything, so look for the token first.
@@ -31,7 +32,7 @@ func CheckBearer(bearer string) error {
 
 // CheckAccessor returns why a text cannot be an accessor, nil if it can. The error does not quote the text, which may be a token.
 func CheckAccessor(accessor string) error {
-	if !accessorForm.MatchString(accessor) {
+	if !accessorForm().MatchString(accessor) {
 		return fmt.Errorf("this is no accessor: one has %d letters and digits, and the lookup of its token shows it", accessorLen)
 	}
 	return nil

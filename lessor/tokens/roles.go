@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/barrier"
@@ -56,10 +56,10 @@ type Role struct {
 }
 
 // roleName matches valid role names, which are one path segment.
-var roleName = regexp.MustCompile(`^\w([\w.-]*\w)?$`)
+var roleName = lazy.Regexp(`^\w([\w.-]*\w)?$`)
 
 // ValidRoleName reports whether name is valid for a token role.
-func ValidRoleName(name string) bool { return len(name) <= maxRoleName && roleName.MatchString(name) }
+func ValidRoleName(name string) bool { return len(name) <= maxRoleName && roleName().MatchString(name) }
 
 func checkRoleName(name string) error {
 	if !ValidRoleName(name) {

@@ -1,11 +1,11 @@
 package tokens
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 )
@@ -235,7 +235,7 @@ func cleanPolicies(names []string, addDefault bool) []string {
 	return slices.Compact(clean)
 }
 
-var notInDisplayName = regexp.MustCompile("[^a-zA-Z0-9-]")
+var notInDisplayName = lazy.Regexp("[^a-zA-Z0-9-]")
 
 // displayName returns the display name of a token that another token creates: "token", followed by the requested name with a dash for each
 // character that is not allowed.
@@ -243,5 +243,5 @@ func displayName(asked string) string {
 	if asked == "" {
 		return "token"
 	}
-	return strings.TrimSuffix("token-"+notInDisplayName.ReplaceAllString(asked, "-"), "-")
+	return strings.TrimSuffix("token-"+notInDisplayName().ReplaceAllString(asked, "-"), "-")
 }

@@ -69,9 +69,11 @@ var allowedImports = map[string][]string{
 	"internal/fair":           {},
 	"internal/feature":        {},
 	"internal/health":         {},
+	"internal/lazy":           {},
 	"internal/lease":          {},
 	"internal/lease/charset":  {},
 	"internal/lease/spelling": {},
+	"internal/pace":           {},
 	"internal/policy":         {"internal/lease", "internal/lease/spelling"},
 	"internal/porttest":       {},
 	"internal/diagnose":       {"client", "internal/health"},
@@ -229,8 +231,8 @@ var sqlDialectImports = []string{"backend/engine/database/dialect", "backend/eng
 
 // importedByAll are leaf packages that every package may import.
 var importedByAll = []string{
-	"internal/backoff", "internal/durable", "internal/duration", "internal/fair", "internal/feature", "internal/mountname",
-	"internal/sleep", "internal/suggest",
+	"internal/backoff", "internal/durable", "internal/duration", "internal/fair", "internal/feature", "internal/lazy",
+	"internal/mountname", "internal/pace", "internal/sleep", "internal/suggest",
 }
 
 // commandImports returns what every group of commands may import, and more. No group imports another.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -69,11 +69,11 @@ func withoutLineEnd(password string) string { return strings.TrimRight(password,
 func errMissingPassword() error { return lease.Errorf(lease.Invalid, "missing password") }
 
 // bcryptHash matches a hash. The versions 2a, 2b and 2y are the same algorithm; 2x is a faulty one.
-var bcryptHash = regexp.MustCompile(`^\$2[aby]\$([0-3][0-9])\$[./A-Za-z0-9]{53}$`)
+var bcryptHash = lazy.Regexp(`^\$2[aby]\$([0-3][0-9])\$[./A-Za-z0-9]{53}$`)
 
 // costOf returns the cost of a hash, 0 if it is invalid.
 func costOf(hash string) int {
-	m := bcryptHash.FindStringSubmatch(hash)
+	m := bcryptHash().FindStringSubmatch(hash)
 	if m == nil {
 		return 0
 	}

@@ -2,7 +2,6 @@ package aws
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -144,7 +144,7 @@ func (b *Backend) namer(conf *root, kind string, req *backend.Request, role stri
 }
 
 // sessionText matches the names that STS accepts for the session of an assumed role.
-var sessionText = regexp.MustCompile(`^[\w+=,.@-]{2,64}$`)
+var sessionText = lazy.Regexp(`^[\w+=,.@-]{2,64}$`)
 
 // readSession reads the parameters for an assumed role into k, and checks mfa_code. It refuses those that do not belong to k's type.
 func readSession(in *field.Reader, k *leaseData) {
@@ -177,7 +177,7 @@ func readSession(in *field.Reader, k *leaseData) {
 		in.Failf("role_arn: %q is not among those that the role allows", field.CleanText(cut(k.RoleARN, 200)))
 	}
 
-	if k.SessionName != "" && !sessionText.MatchString(k.SessionName) {
+	if k.SessionName != "" && !sessionText().MatchString(k.SessionName) {
 		in.Failf("role_session_name: send 2 to 64 letters, digits and _+=,.@-")
 	}
 }

@@ -2,12 +2,12 @@ package aws
 
 import (
 	"io"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/naming"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // Limits of names, in bytes.
@@ -129,12 +129,12 @@ func (n *namer) vaultPrefix(room int) string {
 }
 
 // notForNames matches a character that IAM does not allow in a name.
-var notForNames = regexp.MustCompile(`[^A-Za-z0-9_+=,.@-]`)
+var notForNames = lazy.Regexp(`[^A-Za-z0-9_+=,.@-]`)
 
 // safeName replaces characters that IAM does not allow by "_". It also changes anything that looks like the mark of another
 // cluster, because that cluster would treat the user as its own. The given mark and random part stay unchanged.
 func safeName(text, mark, random string) string {
-	text = notForNames.ReplaceAllString(text, "_")
+	text = notForNames().ReplaceAllString(text, "_")
 	if mark == "" {
 		return strings.ReplaceAll(text, "lh-", "lh_")
 	}

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // Limits and defaults of a role. AWS has limits of its own, some of which are lower and depend on the account.
@@ -82,27 +82,27 @@ func (r *role) check(in *field.Reader) {
 	if r.is(assumedRole) && len(r.RoleARNs) == 0 {
 		in.Failf("role_arns: missing: name the roles that may be assumed")
 	}
-	if path := r.UserPath; path != "" && !pathText.MatchString(path) {
+	if path := r.UserPath; path != "" && !pathText().MatchString(path) {
 		in.Failf("user_path: %q is not an IAM path: begin and end it with a slash, as in /leased/", field.CleanText(path))
 	}
 	if r.Boundary != "" && !isARN(r.Boundary) {
 		in.Failf("permissions_boundary_arn: %q is not an ARN: expected something like arn:aws:iam::123456789012:policy/name",
 			field.CleanText(r.Boundary))
 	}
-	if id := r.ExternalID; id != "" && (len(id) < 2 || len(id) > MaxExternalID || !idText.MatchString(id)) {
+	if id := r.ExternalID; id != "" && (len(id) < 2 || len(id) > MaxExternalID || !idText().MatchString(id)) {
 		in.Failf("external_id: send 2 to %d letters, digits and +=,.@:/-", MaxExternalID)
 	}
-	if serial := r.MFASerial; serial != "" && (len(serial) < 9 || len(serial) > 256 || !idText.MatchString(serial)) {
+	if serial := r.MFASerial; serial != "" && (len(serial) < 9 || len(serial) > 256 || !idText().MatchString(serial)) {
 		in.Failf("mfa_serial_number: %q is not an MFA device: send its serial number or its ARN", field.CleanText(serial))
 	}
 }
 
 // The forms that AWS accepts for a user's path, an external ID or MFA device, a group's name, and a tag's key or value.
 var (
-	pathText  = regexp.MustCompile(`^/([\x21-\x7e]{1,510}/)?$`)
-	idText    = regexp.MustCompile(`^[\w+=,.@:/-]+$`)
-	groupText = regexp.MustCompile(`^[\w+=,.@-]{1,128}$`)
-	tagText   = regexp.MustCompile(`^[\p{L}\p{Z}\p{N}_.:/=+@-]*$`)
+	pathText  = lazy.Regexp(`^/([\x21-\x7e]{1,510}/)?$`)
+	idText    = lazy.Regexp(`^[\w+=,.@:/-]+$`)
+	groupText = lazy.Regexp(`^[\w+=,.@-]{1,128}$`)
+	tagText   = lazy.Regexp(`^[\p{L}\p{Z}\p{N}_.:/=+@-]*$`)
 )
 
 // checkTypes refuses fields that do not apply to the role's type.
@@ -152,7 +152,7 @@ func (r *role) checkLists(in *field.Reader) {
 		in.Failf("iam_groups: %d entries, at most %d are allowed", len(r.Groups), MaxGroups)
 	}
 	for _, group := range r.Groups {
-		if !groupText.MatchString(group) {
+		if !groupText().MatchString(group) {
 			in.Failf("iam_groups: %q is not a valid group name", field.CleanText(cut(group, 100)))
 		}
 	}
@@ -164,7 +164,7 @@ func (r *role) checkLists(in *field.Reader) {
 		for key, value := range tags {
 			lower := strings.ToLower(key)
 			switch {
-			case key == "", len(key) > MaxTagKey, len(value) > MaxTagValue, !tagText.MatchString(key), !tagText.MatchString(value):
+			case key == "", len(key) > MaxTagKey, len(value) > MaxTagValue, !tagText().MatchString(key), !tagText().MatchString(value):
 				in.Failf("%s: %q cannot be a tag: letters, digits, spaces and _.:/=+-@, up to %d bytes and %d in the value",
 					name, field.CleanText(cut(key, 100)), MaxTagKey, MaxTagValue)
 			case strings.HasPrefix(lower, reservedTags), strings.HasPrefix(lower, awsTags):

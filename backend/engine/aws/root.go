@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/backend/rotation"
 	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -201,7 +201,7 @@ func (r *root) read(in *field.Reader) (warnings []string) {
 	return warnings
 }
 
-var regionText = regexp.MustCompile(`^[a-z0-9-]{1,64}$`)
+var regionText = lazy.Regexp(`^[a-z0-9-]{1,64}$`)
 
 // check records an error in the reader if the config is not valid.
 func (r *root) check(in *field.Reader) {
@@ -219,7 +219,7 @@ func (r *root) check(in *field.Reader) {
 	}
 
 	for name, text := range map[string]string{"region": r.Region, "sts_region": r.STSRegion} {
-		if text != "" && !regionText.MatchString(text) {
+		if text != "" && !regionText().MatchString(text) {
 			in.Failf("%s: %q is not a valid region: expected something like eu-central-1", name, field.CleanText(text))
 		}
 	}

@@ -2,13 +2,13 @@ package database
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // sameAccount reports whether both are the same account of the same server.
@@ -18,13 +18,13 @@ func sameAccount(a, b dialect.Identity) bool {
 
 // userSuffix matches what may follow the name of an account in a login: nothing, or a suffix that managed servers and poolers expect, such
 // as @server or .project.
-var userSuffix = regexp.MustCompile(`^($|[^\w-])`)
+var userSuffix = lazy.Regexp(`^($|[^\w-])`)
 
 // logsInAs reports whether user is a name with which the account id logs in. If the server has truncated the account's name, any text may
 // follow it.
 func logsInAs(id dialect.Identity, user string) bool {
 	suffix, ok := strings.CutPrefix(user, id.Name)
-	return ok && id.Name != "" && (userSuffix.MatchString(suffix) || id.Truncated)
+	return ok && id.Name != "" && (userSuffix().MatchString(suffix) || id.Truncated)
 }
 
 // logInWithAny opens a session with the first password that the server accepts. An error other than a refused login ends the search.

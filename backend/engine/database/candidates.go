@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -60,12 +60,12 @@ type rotatedPasswords struct {
 }
 
 // builtInForm matches the passwords of newPassword.
-var builtInForm = regexp.MustCompile(fmt.Sprintf(`^[A-Za-z0-9]{%d}-[A-Za-z0-9]{%d}$`, passwordLen/2, passwordLen/2-1))
+var builtInForm = lazy.Regexp(fmt.Sprintf(`^[A-Za-z0-9]{%d}-[A-Za-z0-9]{%d}$`, passwordLen/2, passwordLen/2-1))
 
 // isRotated reports whether a password may come from a rotation, because it has the built-in form or was drawn from a password policy. One
 // from a policy can have any form, so it is recognized by its digest.
 func (c *connection) isRotated(password string) bool {
-	return builtInForm.MatchString(password) || slices.Contains(c.Drawn, digest(password))
+	return builtInForm().MatchString(password) || slices.Contains(c.Drawn, digest(password))
 }
 
 // noteDrawn records that a rotation has generated a password, which c must already have. It builds the list of digests anew, which drops
@@ -79,7 +79,7 @@ func (c *connection) noteDrawn(generated string) {
 	var digests []string
 	for _, password := range held {
 		// A password of the built-in form is recognized without a digest.
-		if builtInForm.MatchString(password) {
+		if builtInForm().MatchString(password) {
 			continue
 		}
 		if password == generated || c.isRotated(password) {

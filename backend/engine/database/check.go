@@ -3,12 +3,12 @@ package database
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // checkConnection serves check/<name>: it reports what the connection's account lacks, and which roles cannot work with the connection.
@@ -77,7 +77,7 @@ func (c *connection) examine(ctx context.Context, dialer dial.Dialer, req *backe
 }
 
 // callsFunction matches a statement that calls a function or a procedure.
-var callsFunction = regexp.MustCompile(`(?i)\b(SELECT|CALL|PERFORM)\s+[\w."]+\s*\(`)
+var callsFunction = lazy.Regexp(`(?i)\b(SELECT|CALL|PERFORM)\s+[\w."]+\s*\(`)
 
 // usersOf returns the users of a connection for dialect.UserChecker: logins, whose rights the connection's account must be able to revoke,
 // and accounts, which it must only be able to change. It leaves out unreadable leases, and stops at the first unreadable static role.
@@ -87,7 +87,7 @@ func usersOf(req *backend.Request, connection string) (logins, accounts []string
 			switch k, err := decodeLeaseData(internal); {
 			case err != nil || k.Connection != connection:
 			// A function may revoke rights that the account itself cannot, so such a login gets only the check of an account.
-			case slices.ContainsFunc(decoded(k.Revocation), callsFunction.MatchString):
+			case slices.ContainsFunc(decoded(k.Revocation), callsFunction().MatchString):
 				accounts = append(accounts, name)
 
 			default:

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/dbclient"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // maxClientURL is the maximum length of a client_url, in bytes.
@@ -72,10 +72,10 @@ func (c *connection) clientAddress() (*clientAddress, error) {
 }
 
 // accountOption matches an option of a URL that names a user or has a password.
-var accountOption = regexp.MustCompile(`(?i)(^|[&;])(user|username|\w*password\d?)=`)
+var accountOption = lazy.Regexp(`(?i)(^|[&;])(user|username|\w*password\d?)=`)
 
 // hostInPath matches the path that a URL gets if its password contains a slash: the rest of the password, an @, and the real host.
-var hostInPath = regexp.MustCompile(`@.*[:/]`)
+var hostInPath = lazy.Regexp(`@.*[:/]`)
 
 // hasAccount reports whether a URL has a username or a password. It also looks at the options, which most drivers prefer to the part before
 // the host.
@@ -84,7 +84,7 @@ func hasAccount(u *url.URL) bool {
 	if err != nil {
 		options = u.RawQuery
 	}
-	return u.User != nil || hostInPath.MatchString(u.EscapedPath()) || accountOption.MatchString(options)
+	return u.User != nil || hostInPath().MatchString(u.EscapedPath()) || accountOption().MatchString(options)
 }
 
 // adviceOnClientURL warns of a URL that programs may be able to use, but with which "connect" fails.

@@ -51,7 +51,7 @@ func (ac *affectedConnection) worksWithoutRight() (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if r != nil && r.Connection == ac.name && slices.ContainsFunc(r.Creation, callsFunction.MatchString) {
+		if r != nil && r.Connection == ac.name && slices.ContainsFunc(r.Creation, callsFunction().MatchString) {
 			return true, nil
 		}
 	}

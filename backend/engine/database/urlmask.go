@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -17,20 +18,20 @@ const secretNames = `(?:sslpassword|password|oauth_client_secret|scram_client_ke
 // These match such a setting in a URL, and in a string of the form "host=db user=app". The groups are the setting up to its value, and the
 // value.
 var (
-	secretInQuery    = regexp.MustCompile(`([?&]` + secretNames + `=)([^&]+)`)
-	secretInKeywords = regexp.MustCompile(`(\b` + secretNames + `\s*=\s*)('(?:\\.|[^'\\])*'|(?:\{\{[^}]*\}\}|\\.|\S)+)`)
-	keywordForm      = regexp.MustCompile(`^\s*\w+\s*=`)
+	secretInQuery    = lazy.Regexp(`([?&]` + secretNames + `=)([^&]+)`)
+	secretInKeywords = lazy.Regexp(`(\b` + secretNames + `\s*=\s*)('(?:\\.|[^'\\])*'|(?:\{\{[^}]*\}\}|\\.|\S)+)`)
+	keywordForm      = lazy.Regexp(`^\s*\w+\s*=`)
 )
 
 // placeholder matches a value that only stands for the field password.
-var placeholder = regexp.MustCompile(`^'?\{\{\s*password\s*\}\}'?$`)
+var placeholder = lazy.Regexp(`^'?\{\{\s*password\s*\}\}'?$`)
 
 // secretSettings returns the expression that finds the secrets in a connection_url.
 func secretSettings(url string) *regexp.Regexp {
-	if keywordForm.MatchString(url) {
-		return secretInKeywords
+	if keywordForm().MatchString(url) {
+		return secretInKeywords()
 	}
-	return secretInQuery
+	return secretInQuery()
 }
 
 // maskURL returns a connection_url as reads show it.
@@ -38,7 +39,7 @@ func maskURL(url string) string {
 	settings := secretSettings(url)
 	return settings.ReplaceAllStringFunc(url, func(setting string) string {
 		m := settings.FindStringSubmatch(setting)
-		if placeholder.MatchString(m[2]) {
+		if placeholder().MatchString(m[2]) {
 			return setting
 		}
 		return m[1] + mask

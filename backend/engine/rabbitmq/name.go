@@ -3,12 +3,12 @@ package rabbitmq
 import (
 	"cmp"
 	"io"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/naming"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 const (
@@ -17,7 +17,7 @@ const (
 )
 
 // notForNames matches what would need escaping in an AMQP URL. A colon would also separate a virtual host in MQTT.
-var notForNames = regexp.MustCompile(`[^A-Za-z0-9_.-]`)
+var notForNames = lazy.Regexp(`[^A-Za-z0-9_.-]`)
 
 // namer makes the names of a role's users.
 type namer struct {
@@ -34,7 +34,7 @@ func (n *namer) name(mark, random string) string {
 	made, _ := n.expand(mark, random)
 
 	// Every mark begins with "lh-", so that is changed wherever it does not begin this cluster's mark.
-	parts := strings.Split(notForNames.ReplaceAllString(made, "_"), mark)
+	parts := strings.Split(notForNames().ReplaceAllString(made, "_"), mark)
 	for i, part := range parts {
 		parts[i] = strings.ReplaceAll(part, "lh-", "lh_")
 	}

@@ -16,7 +16,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"regexp"
 
 	"github.com/spf13/cobra"
 
@@ -33,6 +32,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/tokencmd"
 	"github.com/leasehold/leasehold/cmd/leasehold/importer"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // Options is what Run needs from the process.
@@ -55,6 +55,8 @@ type Options struct {
 	CheckPolicy func(text string) (warnings []string, err error)
 	// NeedsSudo reports whether the API requires sudo for a request.
 	NeedsSudo func(*http.Request) bool
+	// LoadRoots makes the certificates of public CAs available. It is called before a connection that has no CA of its own, and may be nil.
+	LoadRoots func()
 	// MountTypes returns the types of secrets engines and of auth methods that the server offers.
 	MountTypes func() (engines, methods []string)
 	// ImportAPI returns a description of what the server accepts, for the command "import".
@@ -110,7 +112,7 @@ func execute(ctx context.Context, root *cobra.Command, args []string) (*cobra.Co
 
 // inheritedFlags matches the section for the global flags in cobra's help. A subcommand shows globalFlagsLine in its place, because the
 // section would bury its own flags.
-var inheritedFlags = regexp.MustCompile(`Global Flags:\n\{\{\.InheritedFlags.*?\}\}`)
+var inheritedFlags = lazy.Regexp(`Global Flags:\n\{\{\.InheritedFlags.*?\}\}`)
 
 const globalFlagsLine = `Global Flags: --token, --namespace, --format and the others that "leasehold -help" describes.`
 
@@ -144,7 +146,7 @@ terminal. It has an engine at demo/.`,
 	root.SetOut(options.Stdout)
 	root.SetErr(options.Stderr)
 	root.SetVersionTemplate(options.build().String() + "\n")
-	root.SetUsageTemplate(inheritedFlags.ReplaceAllLiteralString(root.UsageTemplate(), globalFlagsLine))
+	root.SetUsageTemplate(inheritedFlags().ReplaceAllLiteralString(root.UsageTemplate(), globalFlagsLine))
 
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		// For an unknown command its flags are unknown as well. The error must name the command first.
@@ -166,6 +168,7 @@ terminal. It has an engine at demo/.`,
 	out := &kit.Output{Stdout: options.Stdout, Stderr: options.Stderr}
 	in := &kit.Input{Stdin: options.Stdin}
 	conn := kit.NewConnection(out, options.NeedsSudo)
+	conn.LoadRoots = options.LoadRoots
 	rep := kit.NewReporter(conn, out, options.MountTypes)
 
 	conn.Register(root)

@@ -6,24 +6,24 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // secretFolder is the name of the folder with the files of a Kubernetes secret, in the directory of "cluster create".
 const secretFolder = "secret"
 
 // kubernetesNamespace matches a valid name of a Kubernetes namespace.
-var kubernetesNamespace = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+var kubernetesNamespace = lazy.Regexp(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
 // checkPodArgs checks the command line of "cluster create -pod-namespace".
 func checkPodArgs(cmd *cobra.Command, args []string, namespace string) error {
-	if !kubernetesNamespace.MatchString(namespace) {
+	if !kubernetesNamespace().MatchString(namespace) {
 		return kit.Usagef("%q cannot be a namespace: write it as in \"-pod-namespace=leasehold\".", namespace)
 	}
 	if f := cmd.Flags(); len(args) > 0 || f.Changed("config-dir") || f.Changed("data-dir") || f.Changed("snapshot-dir") {

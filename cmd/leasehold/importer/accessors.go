@@ -1,17 +1,18 @@
 package importer
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // aliasTemplate matches the start of a template for an alias. Its second group names the auth method, by accessor or by path.
-var aliasTemplate = regexp.MustCompile(`(\{\{\s*identity\.entity\.aliases\.)([^{}\s]+?)(\.(?:custom_)?metadata\.|\.(?:name|id)\s*\}\})`)
+var aliasTemplate = lazy.Regexp(`(\{\{\s*identity\.entity\.aliases\.)([^{}\s]+?)(\.(?:custom_)?metadata\.|\.(?:name|id)\s*\}\})`)
 
 // renameMethods replaces the name of the auth method in each template.
 func renameMethods(text string, rename func(name string) string) string {
-	return aliasTemplate.ReplaceAllStringFunc(text, func(template string) string {
-		match := aliasTemplate.FindStringSubmatch(template)
+	return aliasTemplate().ReplaceAllStringFunc(text, func(template string) string {
+		match := aliasTemplate().FindStringSubmatch(template)
 		return match[1] + rename(match[2]) + match[3]
 	})
 }

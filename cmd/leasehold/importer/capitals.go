@@ -81,8 +81,8 @@ func needsCapitals(r rootedRule, folded []foldedRoute) bool {
 
 // withCapitalValues returns a rule with a capital in place of each template whose value may have one.
 func (p *Plan) withCapitalValues(r rootedRule) rootedRule {
-	r.Path = literalAlias.ReplaceAllStringFunc(r.Path, func(template string) string {
-		match := literalAlias.FindStringSubmatch(template)
+	r.Path = literalAlias().ReplaceAllStringFunc(r.Path, func(template string) string {
+		match := literalAlias().FindStringSubmatch(template)
 
 		// The values of userpass and Kubernetes, and the names of AppRole's roles, are in lower case. An unknown accessor has no value.
 		m := p.byAccessor[match[1]]

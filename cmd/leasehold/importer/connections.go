@@ -5,13 +5,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // These split a connection's URL into its scheme, the user, the password and the rest, as the drivers do. In the form of MySQL, which has
 // no scheme, the account ends at the last @ before the last slash, so a password can contain @ and /.
 var (
-	accountInURL = regexp.MustCompile(`^(\w+://)([^:/]+):([^/?]*)(@.*)$`)
-	accountInDSN = regexp.MustCompile(`^()([^:/= ]+):(.*)(@[^@]*/[^/]*)$`)
+	accountInURL = lazy.Regexp(`^(\w+://)([^:/]+):([^/?]*)(@.*)$`)
+	accountInDSN = lazy.Regexp(`^()([^:/= ]+):(.*)(@[^@]*/[^/]*)$`)
 )
 
 // flattenConnection turns the response for a database connection into a request. The fields of connection_details move to the top level,
@@ -23,26 +25,26 @@ func flattenConnection(v values) {
 
 	// PostgreSQL also takes the account as settings: in a string of keywords, or in the query of a URL.
 	address := v.text("connection_url")
-	if keywordForm.MatchString(address) {
-		liftAccount(v, keywordSetting, unquoteKeyword)
+	if keywordForm().MatchString(address) {
+		liftAccount(v, keywordSetting(), unquoteKeyword)
 		return
 	}
 	if strings.HasPrefix(address, "postgres") {
-		liftAccount(v, querySetting, unescapeQuery)
+		liftAccount(v, querySetting(), unescapeQuery)
 	}
 	liftAccountBeforeHost(v)
 }
 
 var (
 	// verifiesTLS matches a URL that has the server verified, and namesTLSMode one that has any mode.
-	verifiesTLS  = regexp.MustCompile(`^(rediss|valkeys):|\bsslmode\s*=\s*'?verify-full|[?&]tls=true`)
-	namesTLSMode = regexp.MustCompile(`\b(sslmode\s*=|tls=)`)
+	verifiesTLS  = lazy.Regexp(`^(rediss|valkeys):|\bsslmode\s*=\s*'?verify-full|[?&]tls=true`)
+	namesTLSMode = lazy.Regexp(`\b(sslmode\s*=|tls=)`)
 )
 
 // keepTLSMode declines the default of new connections for one that does not verify its server. That server may have no TLS, and no lease
 // could be ended there.
 func keepTLSMode(v values) {
-	if !v.has("tls") && !v.has("tls_by_default") && !v.has("tls_ca") && !verifiesTLS.MatchString(v.text("connection_url")) {
+	if !v.has("tls") && !v.has("tls_by_default") && !v.has("tls_ca") && !verifiesTLS().MatchString(v.text("connection_url")) {
 		v["tls"] = false
 	}
 	delete(v, "tls_by_default")
@@ -62,7 +64,7 @@ func keepTLSOfNewServer(want, have values) {
 
 // warnOfClearText says that a connection stays without verified TLS although nobody has asked for that.
 func warnOfClearText(item *Item, want values) {
-	if want["tls"] == false && !namesTLSMode.MatchString(want.text("connection_url")) && item.Status == New {
+	if want["tls"] == false && !namesTLSMode().MatchString(want.text("connection_url")) && item.Status == New {
 		item.warn("it keeps its mode, so passwords may cross the network in clear: " +
 			"if its server has TLS, add tls=true and tls_ca to the secrets file")
 	}
@@ -72,9 +74,9 @@ func warnOfClearText(item *Item, want values) {
 // kept, since it is usually masked.
 func liftAccountBeforeHost(v values) {
 	address := v.text("connection_url")
-	m := accountInURL.FindStringSubmatch(address)
+	m := accountInURL().FindStringSubmatch(address)
 	if _, rest, _ := strings.Cut(address, ":"); !strings.HasPrefix(rest, "//") {
-		m = accountInDSN.FindStringSubmatch(address)
+		m = accountInDSN().FindStringSubmatch(address)
 	}
 	if m == nil {
 		return
@@ -128,11 +130,11 @@ func undoEncoding(address string) string {
 // These read PostgreSQL's settings, as in "host=db user=app password='a b'" and after the ? of a URL. The groups of a setting are
 // what precedes its name, the name and the value.
 var (
-	keywordForm    = regexp.MustCompile(`^\s*\w+\s*=`)
-	keywordSetting = regexp.MustCompile(`(\s*)(\w+)\s*=\s*('(?:\\.|[^'\\])*'|(?:\{\{[^}]*\}\}|\\.|\S)*)`)
-	keywordEscape  = regexp.MustCompile(`\\(.)`)
-	querySetting   = regexp.MustCompile(`([?&])(\w+)=([^&]*)`)
-	placeholder    = regexp.MustCompile(`\{\{\s*(username|password)\s*\}\}`)
+	keywordForm    = lazy.Regexp(`^\s*\w+\s*=`)
+	keywordSetting = lazy.Regexp(`(\s*)(\w+)\s*=\s*('(?:\\.|[^'\\])*'|(?:\{\{[^}]*\}\}|\\.|\S)*)`)
+	keywordEscape  = lazy.Regexp(`\\(.)`)
+	querySetting   = lazy.Regexp(`([?&])(\w+)=([^&]*)`)
+	placeholder    = lazy.Regexp(`\{\{\s*(username|password)\s*\}\}`)
 )
 
 // unquoteKeyword removes the quotes and the backslash escapes from the value of a keyword setting.
@@ -140,7 +142,7 @@ func unquoteKeyword(value string) string {
 	if len(value) > 1 && value[0] == '\'' {
 		value = value[1 : len(value)-1]
 	}
-	return keywordEscape.ReplaceAllString(value, "$1")
+	return keywordEscape().ReplaceAllString(value, "$1")
 }
 
 // unescapeQuery decodes the value of a setting in a URL's query. A malformed one is returned as it is.
@@ -158,7 +160,7 @@ func liftAccount(v values, setting *regexp.Regexp, decode func(string) string) {
 	address := setting.ReplaceAllStringFunc(v.text("connection_url"), func(text string) string {
 		m := setting.FindStringSubmatch(text)
 		name, value := fields[m[2]], decode(m[3])
-		if name == "" || value == "" || placeholder.MatchString(value) {
+		if name == "" || value == "" || placeholder().MatchString(value) {
 			return text
 		}
 		account[name] = value

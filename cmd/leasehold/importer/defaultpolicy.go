@@ -109,7 +109,7 @@ func (p *Plan) dropOutdatedRules(ns *namespace, here *policy.Policy) {
 // is missing here is a loss for callers, and one that is set only here could give them more rights.
 func compareDefaultFlags(ns *namespace, item *Item, here values) {
 	// The flags have no effect on a policy without templates.
-	if !slices.ContainsFunc(ns.defaultHere.Rules, func(r policy.Rule) bool { return literalTemplate.MatchString(r.Path) }) {
+	if !slices.ContainsFunc(ns.defaultHere.Rules, func(r policy.Rule) bool { return literalTemplate().MatchString(r.Path) }) {
 		return
 	}
 

@@ -142,7 +142,7 @@ func (p *Plan) findGaps(ns *namespace, all []gap) {
 // reached returns the gaps at or below which an ACL grants something, for any values of the templates in its granting rules.
 func reached(acl *policy.ACL, granting []rootedRule, gaps []gap) (found []string) {
 	// In the ACL, a template is literal text that matches no real path, so the rules with templates are tried separately.
-	templated := slices.DeleteFunc(slices.Clone(granting), func(r rootedRule) bool { return !literalTemplate.MatchString(r.Path) })
+	templated := slices.DeleteFunc(slices.Clone(granting), func(r rootedRule) bool { return !literalTemplate().MatchString(r.Path) })
 	for _, g := range gaps {
 		switch {
 		case !acl.Reaches(g.path) && !slices.ContainsFunc(templated, func(r rootedRule) bool { return r.meets(startingWith(g.path)) }):

@@ -54,7 +54,7 @@ func TestWhatDoesNotArriveLeavesAGap(t *testing.T) {
 			return m, []string{"m/create/x", "m/roles/x"}
 		}
 		for _, route := range m.spec.Routes() {
-			paths = append(paths, m.path+routeParameter.ReplaceAllString(route.Path, "x"))
+			paths = append(paths, m.path+routeParameter().ReplaceAllString(route.Path, "x"))
 		}
 		return m, paths
 	}

@@ -3,12 +3,12 @@ package importer
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/ryanuber/go-glob"
 
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/policy"
 )
 
@@ -89,14 +89,14 @@ func (p *Plan) uncoveredByDefault(l *login) string {
 }
 
 // literalAlias matches a template for an alias after parseLiterally. Its groups are the accessor and the selector.
-var literalAlias = regexp.MustCompile(`<identity\.entity\.aliases\.([^.<>]+)\.([^<>]*)>`)
+var literalAlias = lazy.Regexp(`<identity\.entity\.aliases\.([^.<>]+)\.([^<>]*)>`)
 
 // lostValues returns the rules whose templates take a value from another auth method. Vault finds it through the caller's entity;
 // here a token has only the values of its own login.
 func (p *Plan) lostValues(l *login) (lost []string) {
 	rules := l.rulesWithout(nil)
 	for _, r := range rules {
-		for _, match := range literalAlias.FindAllStringSubmatch(r.Path, -1) {
+		for _, match := range literalAlias().FindAllStringSubmatch(r.Path, -1) {
 			other := p.byAccessor[match[1]]
 			if other == nil || other == l.mount {
 				continue
@@ -153,7 +153,7 @@ func (l *login) refusedValues() (lost []string) {
 		for _, r := range acl.rooted() {
 			// An old server that does not show this field takes any value in a template.
 			_, asks := acl.item.old[slashesField]
-			for _, match := range literalAlias.FindAllStringSubmatch(r.Path, -1) {
+			for _, match := range literalAlias().FindAllStringSubmatch(r.Path, -1) {
 				switch selector := match[2]; {
 				case match[1] != l.mount.accessor:
 				case selector == "name" && l.old["bind_secret_id"] == false:
@@ -207,7 +207,7 @@ func (l *login) alwaysHasValue(selector string) bool {
 func (l *login) limitedRules() (lost []string) {
 	for _, acl := range l.policies {
 		for _, r := range acl.rooted() {
-			for _, match := range literalAlias.FindAllStringSubmatch(r.Path, -1) {
+			for _, match := range literalAlias().FindAllStringSubmatch(r.Path, -1) {
 				if match[1] == l.mount.accessor && l.alwaysHasValue(match[2]) {
 					continue
 				}
@@ -230,7 +230,7 @@ func (l *login) limitedBy(r rootedRule, rules []rootedRule) string {
 	// values of any auth method, from its parent.
 	foreign := func(match []string) bool { return match[1] != l.mount.accessor && l.mount.mountType != "token" }
 	for _, o := range rules {
-		if !slices.ContainsFunc(literalAlias.FindAllStringSubmatch(o.Path, -1), foreign) && r.mayLimit(o) {
+		if !slices.ContainsFunc(literalAlias().FindAllStringSubmatch(o.Path, -1), foreign) && r.mayLimit(o) {
 			return asWritten(o.Path)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/policy"
 )
 
@@ -29,11 +30,11 @@ type step struct {
 const unusual = '~'
 
 // literalTemplate matches a template after parseLiterally.
-var literalTemplate = regexp.MustCompile(`<identity\.[^<>]*>`)
+var literalTemplate = lazy.Regexp(`<identity\.[^<>]*>`)
 
 // asWritten undoes parseLiterally in a pattern.
 func asWritten(pattern string) string {
-	return literalTemplate.ReplaceAllStringFunc(pattern, func(t string) string { return "{{" + t[1:len(t)-1] + "}}" })
+	return literalTemplate().ReplaceAllStringFunc(pattern, func(t string) string { return "{{" + t[1:len(t)-1] + "}}" })
 }
 
 // rootRules returns the rules of a policy with the path of a namespace before their patterns. slashes says whether the values of templates
@@ -60,7 +61,7 @@ func (acl *aclPolicy) allowsSlashes() bool { return acl.item != nil && acl.item.
 // stepsOf converts a pattern, after parseLiterally, into steps. slashes says whether the values of templates may contain slashes.
 func stepsOf(pattern string, slashes bool) (steps []step) {
 	// Each template is replaced by a zero byte. Like a + that is a whole segment, it matches one or more characters.
-	body, glob := strings.CutSuffix(literalTemplate.ReplaceAllString(pattern, "\x00"), "*")
+	body, glob := strings.CutSuffix(literalTemplate().ReplaceAllString(pattern, "\x00"), "*")
 	for i := range len(body) {
 		switch c := body[i]; {
 		case c == 0:
@@ -208,7 +209,7 @@ func (r rootedRule) contains(other rootedRule) bool {
 	prefix, glob := strings.CutSuffix(r.Path, "*")
 
 	// A template may have no value, and its rule then grants nothing.
-	if literalTemplate.MatchString(prefix) {
+	if literalTemplate().MatchString(prefix) {
 		return false
 	}
 	return r.Path == other.Path || (glob && !strings.Contains(prefix, "+") && strings.HasPrefix(other.Path, prefix))
@@ -231,7 +232,7 @@ func (r rootedRule) mayLimit(other rootedRule) bool {
 // filledFor returns the rule's pattern with values in its templates that make it match a path, or unchanged if there are no such values.
 // longest asks for the longest values, with which the rule ranks highest, and not the shortest.
 func (r rootedRule) filledFor(path string, longest bool) string {
-	if !literalTemplate.MatchString(r.Path) {
+	if !literalTemplate().MatchString(r.Path) {
 		return r.Path
 	}
 
@@ -244,7 +245,7 @@ func (r rootedRule) filledFor(path string, longest bool) string {
 		value += "?"
 	}
 
-	body, glob := strings.CutSuffix(literalTemplate.ReplaceAllString(r.Path, "\x00"), "*")
+	body, glob := strings.CutSuffix(literalTemplate().ReplaceAllString(r.Path, "\x00"), "*")
 	segments := strings.Split(body, "/")
 	for i, segment := range segments {
 		segments[i] = "[^/]*"
@@ -267,7 +268,7 @@ func (r rootedRule) filledFor(path string, longest bool) string {
 	}
 
 	// The groups follow the whole match, in the order of the templates.
-	return literalTemplate.ReplaceAllStringFunc(r.Path, func(string) string {
+	return literalTemplate().ReplaceAllStringFunc(r.Path, func(string) string {
 		found = found[1:]
 		return found[0]
 	})

@@ -3,10 +3,10 @@ package importer
 import (
 	"context"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/policy"
 )
 
@@ -115,7 +115,7 @@ func (p *Plan) comparePolicy(ns *namespace, item *Item, path string, here values
 	}
 
 	// The policy needs the auth methods that its templates name, because it is written with their accessors here.
-	for _, match := range aliasTemplate.FindAllStringSubmatch(text, -1) {
+	for _, match := range aliasTemplate().FindAllStringSubmatch(text, -1) {
 		switch m := p.byAccessor[match[2]]; {
 		case m != nil && m.fields != nil:
 			item.needs = append(item.needs, need{on: m.item})
@@ -222,12 +222,12 @@ func checkForeignTemplates(ns *namespace, item *Item, parsed *policy.Policy) boo
 }
 
 // anyTemplate matches a template of any kind. Its group is the text between the braces.
-var anyTemplate = regexp.MustCompile(`\{\{\s*(identity\.[^{}"]*?)\s*\}\}`)
+var anyTemplate = lazy.Regexp(`\{\{\s*(identity\.[^{}"]*?)\s*\}\}`)
 
 // parseLiterally parses a policy to see what it grants and denies, even if it has templates that this server does not support. Each
 // {{template}} becomes the literal text <template>.
 func parseLiterally(text string) (*policy.Policy, error) {
-	return policy.Parse("", anyTemplate.ReplaceAllString(text, "<$1>"))
+	return policy.Parse("", anyTemplate().ReplaceAllString(text, "<$1>"))
 }
 
 // restricts reports whether a rule does more than grant: it denies, grants nothing, or has conditions.

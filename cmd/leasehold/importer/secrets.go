@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // Secrets has the fields that the old server does not show, by the path of their object. Other fields in it replace those of the
@@ -115,7 +116,7 @@ func (r *Report) Skeleton(given Secrets) []byte {
 }
 
 // passwordSetting matches a password in a connection string, also in one that is percent-encoded.
-var passwordSetting = regexp.MustCompile(`(?i)(password(?:=|%3D))(?:'(?:\\.|[^'\\])*'|\S+)`)
+var passwordSetting = lazy.Regexp(`(?i)(password(?:=|%3D))(?:'(?:\\.|[^'\\])*'|\S+)`)
 
 // secretsIn returns the fields of an object's write that no message may show.
 func (p *Plan) secretsIn(item *Item, body values) values {
@@ -134,5 +135,5 @@ func scrub(message string, secrets values) string {
 			message = strings.ReplaceAll(message, secret, "<"+name+">")
 		}
 	}
-	return passwordSetting.ReplaceAllString(message, "$1<password>")
+	return passwordSetting().ReplaceAllString(message, "$1<password>")
 }

@@ -2,11 +2,11 @@ package importer
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/policy"
 )
 
@@ -37,7 +37,7 @@ func (p *Plan) warnOfWiderRules(ns *namespace) {
 }
 
 // routeParameter matches a parameter in the path of a route.
-var routeParameter = regexp.MustCompile(`\{\w+\}`)
+var routeParameter = lazy.Regexp(`\{\w+\}`)
 
 // looseWrites describes the paths of a mount at which the two servers tell create and update apart differently. Here the capability gains,
 // without the capability other, allows a write that Vault refuses. exact means that other, without gains, creates an object in Vault but
@@ -48,7 +48,7 @@ func looseWrites(m *mount) (patterns []string, gains, other string, exact bool) 
 	case "aws", "rabbitmq":
 		for _, route := range m.spec.Routes() {
 			if route.Operation == backend.Write {
-				patterns = append(patterns, routeParameter.ReplaceAllString(route.Path, "+"))
+				patterns = append(patterns, routeParameter().ReplaceAllString(route.Path, "+"))
 			}
 		}
 		return patterns, "create", "update", false

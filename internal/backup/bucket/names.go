@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // A backup is named <prefix>/<storage ID>/<cluster name>-<log time>-<raft index>.backup.
@@ -18,7 +19,7 @@ const (
 )
 
 // namePattern matches the last part of a backup's key, and captures the time and the index.
-var namePattern = regexp.MustCompile(`^[\w.-]+-(\d{8}T\d{6}\.\d{3}Z)-(\d+)\.backup$`)
+var namePattern = lazy.Regexp(`^[\w.-]+-(\d{8}T\d{6}\.\d{3}Z)-(\d+)\.backup$`)
 
 // Entry is an object that is named like a backup.
 type Entry struct {
@@ -42,7 +43,7 @@ func (c Config) KeyOf(storageID, clusterName string, taken time.Time, index uint
 // parseKey returns the Entry for a key, without its size, and whether the key is named like a backup.
 func parseKey(key string) (e Entry, ok bool) {
 	// A key that ends in a slash is a folder, which path.Base does not show.
-	parts := namePattern.FindStringSubmatch(path.Base(key))
+	parts := namePattern().FindStringSubmatch(path.Base(key))
 	if parts == nil || strings.HasSuffix(key, "/") {
 		return e, false
 	}

@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 	"strconv"
 	"sync"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // When a call gives up on a statement, the driver closes the connection. The server does not notice that, and MySQL has no time limit
@@ -185,9 +185,9 @@ func killOneStuck(ctx context.Context, c *conn, sessions []process) error {
 
 var (
 	// changesAccounts matches a statement that changes accounts or privileges.
-	changesAccounts = regexp.MustCompile(`(?i)\b((CREATE|ALTER|DROP|RENAME|DEFAULT)\s+(USER|ROLE)|GRANT|REVOKE|SET\s+PASSWORD|FLUSH)\b`)
+	changesAccounts = lazy.Regexp(`(?i)\b((CREATE|ALTER|DROP|RENAME|DEFAULT)\s+(USER|ROLE)|GRANT|REVOKE|SET\s+PASSWORD|FLUSH)\b`)
 	// waitsToBegin matches the state of a session whose statement waits for a lock that it needs before it can begin.
-	waitsToBegin = regexp.MustCompile(`(?i)^(user|waiting for (backup|global read|table metadata|table level)) lock$`)
+	waitsToBegin = lazy.Regexp(`(?i)^(user|waiting for (backup|global read|table metadata|table level)) lock$`)
 )
 
 // safeToKill reports whether a session is stuck or waits to begin, and is not in the middle of changing an account. In MySQL, a KILL
@@ -199,7 +199,7 @@ func safeToKill(p process) bool {
 		return false
 
 	// Whatever the statement is, it is not in the middle of a change.
-	case waitsToBegin.MatchString(p.state):
+	case waitsToBegin().MatchString(p.state):
 		return true
 
 	case p.age < stuckAfter:
@@ -208,5 +208,5 @@ func safeToKill(p process) bool {
 	case p.idle():
 		return true
 	}
-	return p.running && !changesAccounts.MatchString(p.statement)
+	return p.running && !changesAccounts().MatchString(p.statement)
 }

@@ -4,12 +4,12 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 var _ dialect.ServerAdviser = (*server)(nil)
@@ -94,7 +94,7 @@ func adviceFor(values map[string]string, replicas int) (advice []string) {
 func adviceOnProcedures(roles []dialect.Role) []dialect.Advice {
 	var names []string
 	for _, role := range roles {
-		if sqldb.KeepsPassword(role, func(statement, _ string) string { return aboutAccount.ReplaceAllString(statement, "") }) {
+		if sqldb.KeepsPassword(role, func(statement, _ string) string { return aboutAccount().ReplaceAllString(statement, "") }) {
 			names = append(names, role.Name)
 		}
 	}
@@ -107,7 +107,7 @@ func adviceOnProcedures(roles []dialect.Role) []dialect.Advice {
 }
 
 // aboutAccount matches a statement that sets an account's password.
-var aboutAccount = regexp.MustCompile(`(?is)^\s*((CREATE|ALTER|GRANT)\b.*\bIDENTIFIED|SET\s+PASSWORD)\b.*`)
+var aboutAccount = lazy.Regexp(`(?is)^\s*((CREATE|ALTER|GRANT)\b.*\bIDENTIFIED|SET\s+PASSWORD)\b.*`)
 
 // countGroupMembers returns the size of the server's group in MySQL's Group Replication, or 0 if it has none. values are its variables.
 func countGroupMembers(ctx context.Context, c *sql.Conn, values map[string]string) (int, error) {

@@ -3,19 +3,19 @@ package mysql
 import (
 	"context"
 	"database/sql"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // grants has the privileges of an account and its active roles, by scope: "*.*", "mysql.*", "mysql.user", "PROCEDURE mysql.rds_kill".
 type grants map[string][]string
 
 var (
-	grantLine  = regexp.MustCompile(`^GRANT (.+?) ON (.+?) TO `)
-	revokeLine = regexp.MustCompile(`^REVOKE (.+?) ON \W?(.+?)\W?\.\* FROM `)
+	grantLine  = lazy.Regexp(`^GRANT (.+?) ON (.+?) TO `)
+	revokeLine = lazy.Regexp(`^REVOKE (.+?) ON \W?(.+?)\W?\.\* FROM `)
 )
 
 // ownGrants reads the privileges of the session's account.
@@ -38,7 +38,7 @@ func ownGrants(ctx context.Context, c *sql.Conn) (grants, error) {
 
 // addGrant adds the privileges of a line of SHOW GRANTS, if that grants any.
 func (g grants) addGrant(line string) {
-	match := grantLine.FindStringSubmatch(line)
+	match := grantLine().FindStringSubmatch(line)
 	if match == nil {
 		return
 	}
@@ -53,7 +53,7 @@ func (g grants) addGrant(line string) {
 
 // applyPartialRevoke removes the global privileges that a line of SHOW GRANTS revokes for a schema, unless that is mysql or sys.
 func (g grants) applyPartialRevoke(line string) {
-	match := revokeLine.FindStringSubmatch(line)
+	match := revokeLine().FindStringSubmatch(line)
 	if match == nil {
 		return
 	}

@@ -1,10 +1,9 @@
 package mysql
 
 import (
-	"regexp"
-
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 var _ dialect.StatementChecker = Dialect{}
@@ -14,10 +13,10 @@ var _ dialect.StatementChecker = Dialect{}
 const passwordPlugins = `(mysql_native_password|mysql_old_password|caching_sha2_password|sha256_password|ed25519|parsec)`
 
 // passwordClause matches the words before a password or its hash.
-var passwordClause = regexp.MustCompile(`(?i)(\bIDENTIFIED\s+BY|\b` + passwordPlugins + "['\"`]?" + `\s+(BY|AS|USING)|` +
+var passwordClause = lazy.Regexp(`(?i)(\bIDENTIFIED\s+BY|\b` + passwordPlugins + "['\"`]?" + `\s+(BY|AS|USING)|` +
 	`\bSET\s+PASSWORD\s+FOR\s[^=;]+=)\s*((OLD_)?PASSWORD\s*\(?\s*)?`)
 
 // CheckStatements implements dialect.StatementChecker. A role may write to a table, since the triggers of MySQL run as their definer.
 func (Dialect) CheckStatements(role dialect.Role) error {
-	return sqldb.CheckNoFixedPassword(role, passwordClause)
+	return sqldb.CheckNoFixedPassword(role, passwordClause())
 }

@@ -6,13 +6,13 @@ import (
 	"database/sql/driver"
 	"encoding/base64"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"filippo.io/edwards25519"
 	gomysql "github.com/go-sql-driver/mysql"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // MariaDB writes statements to its logs as they were sent, also to the binary log. So each statement that sets a password gets the hash
@@ -81,7 +81,7 @@ const quotedText = `(?:'(?:[^'\\]|''|\\.)*'|"(?:[^"\\]|""|\\.)*")`
 
 // passwordClauses matches the clauses that take a password. It matches texts, names and comments too, so that no clause is found inside
 // them. The groups are: IDENTIFIED BY and its password; a plugin's clause and the plugin's name; the password in PASSWORD().
-var passwordClauses = regexp.MustCompile(`(?is)` +
+var passwordClauses = lazy.Regexp(`(?is)` +
 	`(\bIDENTIFIED\s+BY\s*)(` + quotedText + `)` +
 	`|(\b(?:VIA|WITH|OR)\s+['"\x60]?(\w+)['"\x60]?\s+(?:USING|AS)\s+)?\bPASSWORD\s*\(\s*(` + quotedText + `)\s*\)` +
 	`|` + quotedText + `|\x60[^\x60]*\x60|(?:#|--\s)[^\n]*|/\*\*/|/\*(?:[^!M]|M[^!]).*?\*/`)
@@ -94,8 +94,8 @@ func replacePasswords(statement string, ofAccount func(password string) string) 
 		return statement
 	}
 
-	return passwordClauses.ReplaceAllStringFunc(statement, func(clause string) string {
-		m := passwordClauses.FindStringSubmatch(clause)
+	return passwordClauses().ReplaceAllStringFunc(statement, func(clause string) string {
+		m := passwordClauses().FindStringSubmatch(clause)
 		identifiedBy, pluginClause, plugin := m[1], m[3], strings.ToLower(m[4])
 
 		password, isKnown := unquote(m[2] + m[5])

@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // lockWaitSeconds is how long the server waits for a named lock; the caller's context may end earlier.
@@ -140,13 +140,13 @@ func takeLock(ctx context.Context, c *sql.Conn, name string, seconds int) (strin
 }
 
 // unsupportedText tells a refusal, such as that of Percona XtraDB Cluster, from the other uses of errUnknown.
-var unsupportedText = regexp.MustCompile(`(?i)pxc_strict_mode|unsupported|not supported`)
+var unsupportedText = lazy.Regexp(`(?i)pxc_strict_mode|unsupported|not supported`)
 
 // locksUnsupported reports whether an error of GET_LOCK means that no caller can get a lock, so that none can hold one either.
 func locksUnsupported(err error) bool {
 	e, ok := errors.AsType[*gomysql.MySQLError](err)
 	if ok && e.Number == errUnknown {
-		return unsupportedText.MatchString(e.Message)
+		return unsupportedText().MatchString(e.Message)
 	}
 	return hasCode(err, errNotSupported, errNoFunction) || classify(err).Permanent
 }

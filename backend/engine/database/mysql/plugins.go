@@ -4,10 +4,10 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // At MySQL, IDENTIFIED BY keeps the authentication plugin of an account. At MariaDB it replaces the plugin by mysql_native_password, so the
@@ -42,7 +42,7 @@ func (u *userAccounts) readPlugins(ctx context.Context, c *sql.Conn) error {
 }
 
 // keptPluginClause matches the line of SHOW GRANTS for an account that has keptPlugin.
-var keptPluginClause = regexp.MustCompile(` IDENTIFIED VIA (.* OR )?` + keptPlugin + ` USING `)
+var keptPluginClause = lazy.Regexp(` IDENTIFIED VIA (.* OR )?` + keptPlugin + ` USING `)
 
 // ownKeptPlugin returns keptPlugin if the account of c has it, and otherwise "". It needs no privilege, and treats errors as
 // readPlugins does.
@@ -52,7 +52,7 @@ func ownKeptPlugin(ctx context.Context, c *sql.Conn) (string, error) {
 		return "", err
 	}
 
-	if slices.ContainsFunc(grants, keptPluginClause.MatchString) {
+	if slices.ContainsFunc(grants, keptPluginClause().MatchString) {
 		return keptPlugin, nil
 	}
 	return "", nil

@@ -36,7 +36,7 @@ func TestEd25519IsFoundInTheOwnGrants(t *testing.T) {
 		"`a`@`%` IDENTIFIED VIA unix_socket OR ed25519 USING '" + secretKey + "'": true,
 		"`ed25519`@`%` IDENTIFIED VIA pam USING 'ed25519'":                        false,
 	} {
-		if got := keptPluginClause.MatchString("GRANT USAGE ON *.* TO " + rest); got != want {
+		if got := keptPluginClause().MatchString("GRANT USAGE ON *.* TO " + rest); got != want {
 			t.Errorf("%s: got %v, want %v", rest, got, want)
 		}
 	}

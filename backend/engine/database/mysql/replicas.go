@@ -5,13 +5,13 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 
 	gomysql "github.com/go-sql-driver/mysql"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // openReplicas returns the servers of the field replicas. With an error, it returns those that the caller must close.
@@ -203,11 +203,11 @@ const (
 )
 
 // gtidStarts matches the beginning of each interval in a set of MySQL's GTIDs.
-var gtidStarts = regexp.MustCompile(`:\d+-`)
+var gtidStarts = lazy.Regexp(`:\d+-`)
 
 // newestGTIDs reduces each interval of a set to its last transaction, because a replica that was started from a file position never gets
 // the first ones. Any interval may have the newest: in Group Replication, each member takes its numbers from a block of its own.
-func newestGTIDs(set string) string { return gtidStarts.ReplaceAllString(set, ":") }
+func newestGTIDs(set string) string { return gtidStarts().ReplaceAllString(set, ":") }
 
 // reachedQuery returns a query for whether a replica has all that the primary has now; "" if the primary has no GTIDs. It selects no
 // row at a replica that does not follow them.

@@ -6,7 +6,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // Inspect implements dialect.Accounts.
@@ -52,11 +52,11 @@ func retainsPasswords(version string) bool {
 }
 
 // retainClause matches rotation_statements that keep the old password on purpose.
-var retainClause = regexp.MustCompile(`(?i)\bRETAIN\s+CURRENT\s+PASSWORD\b`)
+var retainClause = lazy.Regexp(`(?i)\bRETAIN\s+CURRENT\s+PASSWORD\b`)
 
 // Retains implements dialect.Retainer.
 func (Dialect) Retains(statements []string) bool {
-	return slices.ContainsFunc(statements, retainClause.MatchString)
+	return slices.ContainsFunc(statements, retainClause().MatchString)
 }
 
 // Error codes for a password that the server's rules do not allow.

@@ -4,11 +4,12 @@ import (
 	"context"
 	"database/sql"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // In MariaDB, InnoDB's status has a line for each session with a transaction, which a running query of a table has too. Unlike the process
@@ -67,7 +68,7 @@ const (
 )
 
 // clientLine matches the line about a transaction's session. Its groups are the session's ID, and all that follows the first host.
-var clientLine = regexp.MustCompile(`(?m)^MariaDB thread id (\d+), OS thread handle \d+, query id \d+ \S+ (.+)$`)
+var clientLine = lazy.Regexp(`(?m)^MariaDB thread id (\d+), OS thread handle \d+, query id \d+ \S+ (.+)$`)
 
 // parseClients returns transactionScan.clients for a status. open has the IDs of the sessions that have a transaction.
 //
@@ -80,7 +81,7 @@ func parseClients(status string, open []string) map[uint64]string {
 	}
 
 	lines := map[string][]string{}
-	for _, match := range clientLine.FindAllStringSubmatch(parts[1], -1) {
+	for _, match := range clientLine().FindAllStringSubmatch(parts[1], -1) {
 		lines[match[1]] = append(lines[match[1]], match[2])
 	}
 

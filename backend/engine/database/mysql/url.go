@@ -3,13 +3,13 @@ package mysql
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	gomysql "github.com/go-sql-driver/mysql"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 const urlForm = "write it as {{username}}:{{password}}@tcp(host:3306)/?tls=true"
@@ -17,7 +17,7 @@ const urlForm = "write it as {{username}}:{{password}}@tcp(host:3306)/?tls=true"
 var errURL = errors.New("cannot be read: " + urlForm)
 
 // accountAndAddress matches the end of an account, and the start of the address that follows it.
-var accountAndAddress = regexp.MustCompile(`@(tcp[46]?|unix)\(`)
+var accountAndAddress = lazy.Regexp(`@(tcp[46]?|unix)\(`)
 
 // Adopt implements dialect.URLParser.
 func (d Dialect) Adopt(c *dialect.Connection) error {
@@ -46,7 +46,7 @@ func checkURLForm(url string) error {
 		return errors.New("is missing: " + urlForm)
 	}
 
-	match := sqldb.URLScheme.FindStringSubmatch(url)
+	match := sqldb.URLScheme().FindStringSubmatch(url)
 	if match != nil {
 		beginning := match[0]
 		scheme := match[1]
@@ -58,7 +58,7 @@ func checkURLForm(url string) error {
 
 	// If the address comes after the last slash, that slash is a part of the password.
 	slash := strings.LastIndexByte(url, '/')
-	if slash < 0 || accountAndAddress.MatchString(url[slash:]) {
+	if slash < 0 || accountAndAddress().MatchString(url[slash:]) {
 		return errors.New("has no / after the address: " + urlForm)
 	}
 	return nil
@@ -84,11 +84,11 @@ func resolveURL(c *dialect.Connection) string {
 }
 
 // strictOption matches an option at which the driver panics.
-var strictOption = regexp.MustCompile(`[?&]strict=[^/]*$`)
+var strictOption = lazy.Regexp(`[?&]strict=[^/]*$`)
 
 // parseDSN reads a URL. The driver's errors are not passed on, because they quote parts of it, which may be parts of a password.
 func parseDSN(text string) (*gomysql.Config, error) {
-	if strictOption.MatchString(text) {
+	if strictOption().MatchString(text) {
 		return nil, errors.New("the driver has no option strict: leave it out")
 	}
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // accountSession is the dialect.Session of PostgreSQL.
@@ -65,12 +65,12 @@ func (h *handshake) Write(p []byte) (int, error) {
 }
 
 // scramChallenge matches the salt and the number of iterations in the server's first message of SCRAM (RFC 5802).
-var scramChallenge = regexp.MustCompile(`,s=([A-Za-z0-9+/=]+),i=([0-9]{1,7})`)
+var scramChallenge = lazy.Regexp(`,s=([A-Za-z0-9+/=]+),i=([0-9]{1,7})`)
 
 // secret returns the verifier against which the password was checked, or the password if that cannot be known.
 func (h handshake) secret(password string) string {
 	// Without SCRAM there is no salt. If SASLprep may change the password, the verifier might have been derived from another text.
-	m := scramChallenge.FindSubmatch(h)
+	m := scramChallenge().FindSubmatch(h)
 	if m == nil || mayBeNormalized(password) {
 		return password
 	}
@@ -123,7 +123,7 @@ func (a *accountSession) LacksToManageUsers(ctx context.Context) (string, error)
 }
 
 // namesCurrentRole matches a statement that would act on the role that the session has taken.
-var namesCurrentRole = regexp.MustCompile(`(?i)\b(current_user|current_role|session_user)\b`)
+var namesCurrentRole = lazy.Regexp(`(?i)\b(current_user|current_role|session_user)\b`)
 
 // Change implements dialect.Session. It runs the steps in one transaction. It then begins another, so that a pooler keeps the session's
 // connection to the server: the pooler may be unable to open a new one.
@@ -150,7 +150,7 @@ func (a *accountSession) change(ctx context.Context, h *concealer, steps []strin
 
 	// The default statement, and those that name the current role, must run as the account itself. If there is no such step, the
 	// operator's statements keep the role that the session has taken, since they may need its rights.
-	if steps[0] == a.setPassword(secret) || slices.ContainsFunc(steps, namesCurrentRole.MatchString) {
+	if steps[0] == a.setPassword(secret) || slices.ContainsFunc(steps, namesCurrentRole().MatchString) {
 		if _, err := run(ctx, a.conn, asItself...); err != nil {
 			return false, err
 		}

@@ -2,12 +2,12 @@ package postgres
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // This file refuses a role for its statements. It goes by patterns in their text, which also find what is within a DO block. What a
@@ -18,20 +18,20 @@ var _ dialect.StatementChecker = Dialect{}
 var (
 	// passwordClause matches a statement about a role up to its password. The password in the options of a user mapping is another
 	// server's, and follows a parenthesis.
-	passwordClause = regexp.MustCompile(`(?i)\b(CREATE|ALTER)\s+(ROLE|USER|GROUP)\s[^;(]*?\sPASSWORD\s+`)
+	passwordClause = lazy.Regexp(`(?i)\b(CREATE|ALTER)\s+(ROLE|USER|GROUP)\s[^;(]*?\sPASSWORD\s+`)
 
 	// tableWrite matches a statement that can fire a trigger, but not the privilege of the same name in a GRANT or REVOKE.
-	tableWrite = regexp.MustCompile(`(?i)\b(INSERT|MERGE)\s+INTO\b|\bDELETE\s+FROM\b|` +
+	tableWrite = lazy.Regexp(`(?i)\b(INSERT|MERGE)\s+INTO\b|\bDELETE\s+FROM\b|` +
 		`\bUPDATE\s+([^\s;]+\s+){1,4}SET\b|(^|;|\bBEGIN)\s*TRUNCATE\s`)
 
 	// mysqlAccount matches how MySQL's statements name an account or give it a password.
-	mysqlAccount = regexp.MustCompile("(?i)\\bIDENTIFIED\\s+(BY|WITH|VIA)\\b|\\}\\}['\"`]?@['\"`]")
+	mysqlAccount = lazy.Regexp("(?i)\\bIDENTIFIED\\s+(BY|WITH|VIA)\\b|\\}\\}['\"`]?@['\"`]")
 )
 
 // CheckStatements implements dialect.StatementChecker.
 func (Dialect) CheckStatements(role dialect.Role) error {
 	// A role for MySQL may be written before its connection, and may write to tables.
-	if role.Account == "" && mysqlAccount.MatchString(sqldb.Code(role, dialect.ForCreation)) {
+	if role.Account == "" && mysqlAccount().MatchString(sqldb.Code(role, dialect.ForCreation)) {
 		return nil
 	}
 
@@ -42,10 +42,10 @@ func (Dialect) CheckStatements(role dialect.Role) error {
 				"so that a user could take it over: call a SECURITY DEFINER function whose owner may only write to that table")
 		}
 	}
-	return sqldb.CheckNoFixedPassword(role, passwordClause)
+	return sqldb.CheckNoFixedPassword(role, passwordClause())
 }
 
 // writesToTable reports whether a statement can fire a trigger. The text of a COMMENT may have any words.
 func writesToTable(t *statement.Template) bool {
-	return t.Verb() != "COMMENT" && tableWrite.MatchString(t.WithoutComments())
+	return t.Verb() != "COMMENT" && tableWrite().MatchString(t.WithoutComments())
 }

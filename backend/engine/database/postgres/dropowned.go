@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // This file keeps a DROP OWNED in a role's statements from deleting the login's objects (see revocation.go). Roles have it to take away
@@ -20,31 +20,31 @@ import (
 
 // These match the text of a statement, also within a DO block.
 var (
-	dropsOwned  = regexp.MustCompile(`(?i)\bDROP\s+OWNED\b`)
-	givesAway   = regexp.MustCompile(`(?i)\bREASSIGN\s+OWNED\b|\bOWNER\s+TO\b`)
-	dropsByName = regexp.MustCompile(`(?i)\bDROP\s+(SCHEMA|TABLE|VIEW|MATERIALIZED|SEQUENCE|FUNCTION|PROCEDURE|ROUTINE|TYPE|DOMAIN)\b`)
+	dropsOwned  = lazy.Regexp(`(?i)\bDROP\s+OWNED\b`)
+	givesAway   = lazy.Regexp(`(?i)\bREASSIGN\s+OWNED\b|\bOWNER\s+TO\b`)
+	dropsByName = lazy.Regexp(`(?i)\bDROP\s+(SCHEMA|TABLE|VIEW|MATERIALIZED|SEQUENCE|FUNCTION|PROCEDURE|ROUTINE|TYPE|DOMAIN)\b`)
 )
 
 // calls matches the call of a function or a procedure in a DO block. Its group is the name.
-var calls = regexp.MustCompile(`(?i)(?:\b(?:PERFORM|CALL|SELECT)\s|:=)\s*([\w."]+)\s*\(`)
+var calls = lazy.Regexp(`(?i)(?:\b(?:PERFORM|CALL|SELECT)\s|:=)\s*([\w."]+)\s*\(`)
 
 // mayDropOwned reports whether a statement has a DROP OWNED, or runs code that may have one.
 func mayDropOwned(t *statement.Template) bool {
 	text := t.WithoutComments()
 	runsCode := slices.Contains([]string{"DO", "CALL", "SELECT", "WITH"}, t.Verb())
-	return dropsOwned.MatchString(text) || (runsCode && !onlyDropsByName(text))
+	return dropsOwned().MatchString(text) || (runsCode && !onlyDropsByName(text))
 }
 
 // onlyDropsByName reports whether code deletes objects that it names, and calls nothing but the server's own functions.
 func onlyDropsByName(text string) bool {
 	// The comments within a DO block are a part of its text.
-	code := ignored.ReplaceAllString(text, " ")
-	return dropsByName.MatchString(code) && !callsUnknown(code)
+	code := ignored().ReplaceAllString(text, " ")
+	return dropsByName().MatchString(code) && !callsUnknown(code)
 }
 
 // callsUnknown reports whether code calls a function or a procedure that may not be the server's own.
 func callsUnknown(code string) bool {
-	return slices.ContainsFunc(calls.FindAllStringSubmatch(code, -1), func(call []string) bool {
+	return slices.ContainsFunc(calls().FindAllStringSubmatch(code, -1), func(call []string) bool {
 		name := strings.ToLower(call[1])
 		return !strings.HasPrefix(name, "pg_") && !slices.Contains([]string{"format", "count", "exists", "quote_ident"}, name)
 	})
@@ -54,7 +54,7 @@ func callsUnknown(code string) bool {
 func surelyDropsOwned(t *statement.Template) bool {
 	text := t.WithoutComments()
 	namesLogin := t.Uses("name") || t.Uses("username")
-	return namesLogin && dropsOwned.MatchString(text) && !givesAway.MatchString(text) && !dropsByName.MatchString(text)
+	return namesLogin && dropsOwned().MatchString(text) && !givesAway().MatchString(text) && !dropsByName().MatchString(text)
 }
 
 // chooseOwner records who would get the login's objects before the role's statements begin. Those may revoke its group ahead of their DROP

@@ -2,12 +2,12 @@ package postgres
 
 import (
 	"context"
-	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // This file has the guards that keep the promise in drop.go. They apply to Leasehold's own statements and to the role's.
@@ -98,23 +98,23 @@ func (p priorState) checkResult(ctx context.Context, conn *pgconn.PgConn) error 
 // These match the text of a role's statements, so that they also find what is within a DO block.
 var (
 	// mayRepair matches a statement that can give a new owner a privilege, or take an object away from it.
-	mayRepair = regexp.MustCompile(`(?im)^\s*SELECT\b|\b(GRANT|CREATE|CALL|PERFORM)\b|` +
+	mayRepair = lazy.Regexp(`(?im)^\s*SELECT\b|\b(GRANT|CREATE|CALL|PERFORM)\b|` +
 		`\b(ALTER|DROP)\s+(TABLE|VIEW|MATERIALIZED|FUNCTION|PROCEDURE|ROUTINE|SCHEMA|POLICY|DATABASE)\b`)
 
 	// These match statements that drop a role, revoke privileges, and disable a role.
-	dropsRole    = regexp.MustCompile(`(?i)\bDROP\s+(ROLE|USER)\s`)
-	revokesGrant = regexp.MustCompile(`(?i)\b(DROP\s+OWNED|REVOKE)\b`)
-	disablesRole = regexp.MustCompile(`(?i)\bNOLOGIN\b`)
+	dropsRole    = lazy.Regexp(`(?i)\bDROP\s+(ROLE|USER)\s`)
+	revokesGrant = lazy.Regexp(`(?i)\b(DROP\s+OWNED|REVOKE)\b`)
+	disablesRole = lazy.Regexp(`(?i)\bNOLOGIN\b`)
 
 	// noCommand matches the places where one of those words is not a command: in a quoted name, and as the privilege in a REVOKE.
-	noCommand = regexp.MustCompile(`(?i)"[^"\n]*"|\bGRANT\s+OPTION\b|\bCREATE\s*(,|ON\b)`)
+	noCommand = lazy.Regexp(`(?i)"[^"\n]*"|\bGRANT\s+OPTION\b|\bCREATE\s*(,|ON\b)`)
 )
 
 // commandsOf returns the text of statements for the patterns above. It removes the login's name and what noCommand matches, so that a role
 // named "on-call", for example, is not taken for a CALL.
 func commandsOf(statements []string, login string) string {
 	text := strings.ReplaceAll(strings.Join(statements, "\n"), login, "")
-	return noCommand.ReplaceAllString(text, " ")
+	return noCommand().ReplaceAllString(text, " ")
 }
 
 // checkStatements returns an error if the rest of a role's statements must not run, or would be rolled back anyway. The first of them gives
@@ -122,14 +122,14 @@ func commandsOf(statements []string, login string) string {
 func (p priorState) checkStatements(ctx context.Context, conn *pgconn.PgConn, next newOwner, text string) error {
 	// If the statements may repair what the other guards would find, those are left to checkResult. But code must not gain rights even for
 	// a moment, since a later statement could call it.
-	if mayRepair.MatchString(text) {
+	if mayRepair().MatchString(text) {
 		return p.owned.checkNoGain(ctx, conn, next)
 	}
 
 	if err := p.checkHandOver(ctx, conn, next); err != nil {
 		return err
 	}
-	if !dropsRole.MatchString(text) {
+	if !dropsRole().MatchString(text) {
 		return nil
 	}
 
@@ -143,7 +143,7 @@ func (p priorState) checkStatements(ctx context.Context, conn *pgconn.PgConn, ne
 	}
 
 	// Statements that revoke privileges may end what the login has passed on. That is the operator's choice.
-	if !revokesGrant.MatchString(text) {
+	if !revokesGrant().MatchString(text) {
 		if err := checkNothingPassedOn(ctx, conn, p.oid); err != nil {
 			return err
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // This file gives a login's objects to their new owner, once owner.go has chosen it (see drop.go).
@@ -37,11 +37,11 @@ func nameAtServer(written string) string {
 }
 
 // reassignsTo matches the new owner in a REASSIGN OWNED statement.
-var reassignsTo = regexp.MustCompile(`(?i)\bREASSIGN\s+OWNED\s+BY\s.+?\sTO\s+(` + roleName + `)`)
+var reassignsTo = lazy.Regexp(`(?i)\bREASSIGN\s+OWNED\s+BY\s.+?\sTO\s+(` + roleName + `)`)
 
 // newOwnerIn returns the role to which a statement gives the objects of a login. It finds none if the statement computes the name.
 func newOwnerIn(statement, login string) (next newOwner, found bool) {
-	match := reassignsTo.FindStringSubmatch(statement)
+	match := reassignsTo().FindStringSubmatch(statement)
 	if match == nil || !strings.Contains(statement, login) {
 		return unchanged, false
 	}
@@ -107,13 +107,13 @@ func (h *holdings) refusedError(cause error) error {
 }
 
 // beginsWithReassign matches a statement that is nothing but a REASSIGN OWNED.
-var beginsWithReassign = regexp.MustCompile(`(?i)^\s*REASSIGN\s`)
+var beginsWithReassign = lazy.Regexp(`(?i)^\s*REASSIGN\s`)
 
 // handOverSchemas gives the login's schemas to the new owner ahead of a REASSIGN OWNED, and does nothing for any other statement. The
 // server takes the objects in no fixed order, and refuses a function in a schema that its new owner does not have yet.
 func (h *holdings) handOverSchemas(ctx context.Context, conn *pgconn.PgConn, statement, login string) error {
 	next, found := newOwnerIn(statement, login)
-	if !found || !beginsWithReassign.MatchString(statement) {
+	if !found || !beginsWithReassign().MatchString(statement) {
 		return nil
 	}
 

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // The driver behaves like libpq: it reads the files that a URL names, and completes the URL from variables and from the home directory.
@@ -162,7 +162,7 @@ const defaultPort = "5432"
 const disguise = "leasehold_disguised_"
 
 // escapedLetter matches the percent-escape of a lower-case letter.
-var escapedLetter = regexp.MustCompile(`%(6[1-9a-fA-F]|7[0-9aA])`)
+var escapedLetter = lazy.Regexp(`%(6[1-9a-fA-F]|7[0-9aA])`)
 
 // namedFiles returns the fileOptions of a URL, without reading their files.
 func namedFiles(text string) (map[string]string, error) { return namedOptions(text, fileOptions) }
@@ -172,7 +172,7 @@ func namedFiles(text string) (map[string]string, error) { return namedOptions(te
 func namedOptions(text string, options []string) (map[string]string, error) {
 	// The driver decodes escapes in the names of options, so %73slcert must be recognized as sslcert.
 	if isURL(text) {
-		text = escapedLetter.ReplaceAllStringFunc(text, func(escape string) string {
+		text = escapedLetter().ReplaceAllStringFunc(text, func(escape string) string {
 			letter, _ := url.PathUnescape(escape) // the pattern matches only valid escapes
 			return letter
 		})

@@ -3,7 +3,6 @@ package postgres
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // This file warns of a role whose logins could be kept by their objects (see owner.go). Only two kinds of login are sure to end: one that
@@ -20,18 +20,18 @@ import (
 var (
 	// grantsCreate matches what lets the login itself create or own objects: a privilege, also for a name that a DO block puts in, an
 	// attribute, or an object of its own.
-	grantsCreate = regexp.MustCompile(`(?i)\bGRANT\s[\w\s,]*?\b(CREATE|ALL)\b[\w\s,]*?\bON\s+(SCHEMA|DATABASE)\s[^;]*(\{\{|%I|\|\|)|` +
+	grantsCreate = lazy.Regexp(`(?i)\bGRANT\s[\w\s,]*?\b(CREATE|ALL)\b[\w\s,]*?\bON\s+(SCHEMA|DATABASE)\s[^;]*(\{\{|%I|\|\|)|` +
 		`\s(CREATEDB|SUPERUSER)[\s;]|\b(AUTHORIZATION|OWNER\s+TO)\s+"?\{\{`)
 
 	// grantsPrivileges matches a GRANT to the login of privileges on an object. Its group has the privileges.
-	grantsPrivileges = regexp.MustCompile(`(?i)\bGRANT\s+([^;]+?)\s+ON\s[^;]*\{\{`)
+	grantsPrivileges = lazy.Regexp(`(?i)\bGRANT\s+([^;]+?)\s+ON\s[^;]*\{\{`)
 
 	// setsRole matches a statement that makes the login's sessions act as another role.
-	setsRole = regexp.MustCompile(`(?i)\bALTER\s+(ROLE|USER)\s[^;]*\bSET\s+"?ROLE\b`)
+	setsRole = lazy.Regexp(`(?i)\bALTER\s+(ROLE|USER)\s[^;]*\bSET\s+"?ROLE\b`)
 
 	// listsGroups matches the list of names in an IN ROLE, or in a GRANT of roles to the login.
-	listsGroups = regexp.MustCompile(`(?i)\bIN\s+(?:ROLE|GROUP)\s+(` + roleNames + `)|\bGRANT\s+(` + roleNames + `)\s+TO\s+"?\{\{`)
-	oneName     = regexp.MustCompile(roleName)
+	listsGroups = lazy.Regexp(`(?i)\bIN\s+(?:ROLE|GROUP)\s+(` + roleNames + `)|\bGRANT\s+(` + roleNames + `)\s+TO\s+"?\{\{`)
+	oneName     = lazy.Regexp(roleName)
 )
 
 const roleNames = roleName + `(?:\s*,\s*` + roleName + `)*`
@@ -53,7 +53,7 @@ func (Dialect) RoleAdvice(role dialect.Role) (advice []string) {
 // adviceOnObjects returns the warning that a role's statements call for, or "".
 func adviceOnObjects(role dialect.Role) string {
 	creation := sqldb.Code(role, dialect.ForCreation)
-	if setsRole.MatchString(creation) {
+	if setsRole().MatchString(creation) {
 		return ""
 	}
 
@@ -64,7 +64,7 @@ func adviceOnObjects(role dialect.Role) string {
 		`. If users only read or write rows, set that field to "" instead`
 
 	switch {
-	case grantsCreate.MatchString(creation):
+	case grantsCreate().MatchString(creation):
 		return "creation_statements let a user own objects" + mayStay
 	case slices.ContainsFunc(ownersIn(sqldb.Code(role, dialect.ForRevocation)), isUnfit):
 		return "revocation_statements name" + unfitOwner
@@ -76,7 +76,7 @@ func adviceOnObjects(role dialect.Role) string {
 
 // ownersIn returns the new owners that statements name in a REASSIGN OWNED.
 func ownersIn(revocation string) (owners []string) {
-	for _, match := range reassignsTo.FindAllStringSubmatch(revocation, -1) {
+	for _, match := range reassignsTo().FindAllStringSubmatch(revocation, -1) {
 		owners = append(owners, nameAtServer(match[1]))
 	}
 	return owners
@@ -84,8 +84,8 @@ func ownersIn(revocation string) (owners []string) {
 
 // groupsIn returns the groups that creation statements make a login a member of, sorted.
 func groupsIn(creation string) (groups []string) {
-	for _, match := range listsGroups.FindAllStringSubmatch(creation, -1) {
-		for _, written := range oneName.FindAllString(match[1]+match[2], -1) {
+	for _, match := range listsGroups().FindAllStringSubmatch(creation, -1) {
+		for _, written := range oneName().FindAllString(match[1]+match[2], -1) {
 			groups = append(groups, nameAtServer(written))
 		}
 	}
@@ -96,7 +96,7 @@ func groupsIn(creation string) (groups []string) {
 
 // grantsOwnPrivileges reports whether creation statements give a login privileges of its own that its objects could depend on.
 func grantsOwnPrivileges(creation string) bool {
-	return slices.ContainsFunc(grantsPrivileges.FindAllStringSubmatch(creation, -1), func(match []string) bool {
+	return slices.ContainsFunc(grantsPrivileges().FindAllStringSubmatch(creation, -1), func(match []string) bool {
 		return !strings.EqualFold(match[1], "CONNECT")
 	})
 }
@@ -142,7 +142,7 @@ func (a *adviser) checkGroups(ctx context.Context) error {
 	var groups []string
 	for _, role := range a.roles {
 		creation := sqldb.Code(role, dialect.ForCreation)
-		if !setsRole.MatchString(creation) && adviceOnObjects(role) == "" {
+		if !setsRole().MatchString(creation) && adviceOnObjects(role) == "" {
 			creationOf[role.Name] = creation
 			groups = append(groups, groupsIn(creation)...)
 		}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"unicode"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 const (
@@ -78,11 +78,11 @@ func (Dialect) CheckAlphabet(c *dialect.Connection, alphabet string, scripts []d
 }
 
 // looksHashed matches a password that PostgreSQL would take for a hash, and store as it is.
-var looksHashed = regexp.MustCompile(`^(md5[0-9a-f]{32}$|SCRAM-SHA-256\$)`)
+var looksHashed = lazy.Regexp(`^(md5[0-9a-f]{32}$|SCRAM-SHA-256\$)`)
 
 // CheckPassword implements dialect.PasswordChecker.
 func (Dialect) CheckPassword(password string, scripts []dialect.Script) error {
-	if looksHashed.MatchString(password) {
+	if looksHashed().MatchString(password) {
 		return errors.New("PostgreSQL would mistake it for a password hash")
 	}
 	return sqldb.CheckPassword(password, scripts)

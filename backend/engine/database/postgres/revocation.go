@@ -259,7 +259,7 @@ func (r *revocation) runGuarded(ctx context.Context, conn *pgconn.PgConn, before
 // their end.
 func (r *revocation) meanToKeep() bool {
 	text := commandsOf(r.statements, r.login.Name)
-	return disablesRole.MatchString(text) && !dropsRole.MatchString(text)
+	return disablesRole().MatchString(text) && !dropsRole().MatchString(text)
 }
 
 // runPart runs the statements from one index up to another, and then lastSteps.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"sync"
 
@@ -12,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // This file warns of what a server does, or allows, that Leasehold cannot prevent.
@@ -113,7 +113,7 @@ const slotsQuery = `SELECT CASE WHEN current_setting('reserved_connections', tru
 	FROM pg_roles WHERE rolname = session_user`
 
 // limitsConnections matches the clause that limits a login's sessions. A limit of -1 means that there is none.
-var limitsConnections = regexp.MustCompile(`(?i)\bCONNECTION\s+LIMIT\s+\d`)
+var limitsConnections = lazy.Regexp(`(?i)\bCONNECTION\s+LIMIT\s+\d`)
 
 // checkSlots warns if clients can take all of the server's connections. A new leader could then not connect to end their sessions.
 func (a *adviser) checkSlots(ctx context.Context) error {
@@ -135,7 +135,7 @@ func (a *adviser) checkSlots(ctx context.Context) error {
 	// Older servers reserve slots only for superusers, so the users have to be limited.
 	a.warnOfRoles(harm+"add a limit such as CONNECTION LIMIT 20 to CREATE ROLE, and keep limit times leases below max_connections",
 		func(role dialect.Role) bool {
-			return !limitsConnections.MatchString(sqldb.Code(role, dialect.ForCreation))
+			return !limitsConnections().MatchString(sqldb.Code(role, dialect.ForCreation))
 		})
 
 	// The sum is NULL if no user has a limit.

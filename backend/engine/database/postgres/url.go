@@ -3,7 +3,6 @@ package postgres
 import (
 	"errors"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // urlForm is the remedy in the errors about a URL of the wrong form.
@@ -28,7 +28,7 @@ var driverOptions = []string{
 }
 
 // keywordOption matches one setting of a connection string of the form "host=db user=app".
-var keywordOption = regexp.MustCompile(`\s*(\w+)\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\{\{[^}]*\}\}|\\.|\S)*)`)
+var keywordOption = lazy.Regexp(`\s*(\w+)\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\{\{[^}]*\}\}|\\.|\S)*)`)
 
 // isURL reports whether text is a URL, as opposed to a connection string of the form "host=db user=app".
 func isURL(text string) bool {
@@ -49,7 +49,7 @@ func cutAccount(text string) (scheme, account, rest string, found bool) {
 }
 
 // namedOption matches an option of a URL with a name like those of PostgreSQL. Its value may contain an @, as in user=app@server.
-var namedOption = regexp.MustCompile(`[?&][a-z][a-z_.]{3,}=[^&]*`)
+var namedOption = lazy.Regexp(`[?&][a-z][a-z_.]{3,}=[^&]*`)
 
 // splitsPassword reports whether a URL may have a password with a /, ? or # in it. After a /, the driver would take parts of the
 // password for the host and the database, which are looked up and shown. After a ? or #, cutAccount would not find the account.
@@ -63,12 +63,12 @@ func splitsPassword(text string) bool {
 	// A colon before that character may begin a password, which an @ after it would end. An @ in the value of an option does not count.
 	_, afterUser, hasColon := strings.Cut(rest[:end], ":")
 	mayHavePassword := hasColon && !strings.HasPrefix(afterUser, "{{")
-	return mayHavePassword && strings.Contains(namedOption.ReplaceAllString(rest[end:], ""), "@")
+	return mayHavePassword && strings.Contains(namedOption().ReplaceAllString(rest[end:], ""), "@")
 }
 
 // Adopt implements dialect.URLParser.
 func (d Dialect) Adopt(c *dialect.Connection) error {
-	m := sqldb.URLScheme.FindStringSubmatch(c.URL)
+	m := sqldb.URLScheme().FindStringSubmatch(c.URL)
 	switch {
 	case c.URL == "":
 		return errors.New("is missing: " + urlForm)
@@ -102,8 +102,8 @@ func (d Dialect) Adopt(c *dialect.Connection) error {
 func resolveURL(c *dialect.Connection) string {
 	// In a connection string, the username is escaped with backslashes.
 	if !isURL(c.URL) {
-		text := keywordOption.ReplaceAllStringFunc(c.URL, func(option string) string {
-			if slices.Contains(driverOptions, keywordOption.FindStringSubmatch(option)[1]) {
+		text := keywordOption().ReplaceAllStringFunc(c.URL, func(option string) string {
+			if slices.Contains(driverOptions, keywordOption().FindStringSubmatch(option)[1]) {
 				return ""
 			}
 			return option
@@ -180,10 +180,10 @@ func urlError(err error) error {
 }
 
 // namesUser matches the account in a connection string of the form "host=db user=app".
-var namesUser = regexp.MustCompile(`(^|\s)user\s*=`)
+var namesUser = lazy.Regexp(`(^|\s)user\s*=`)
 
 // MayNameAccount implements dialect.URLParser. It is false for a connection string without a user, for which the driver takes that of the
 // process.
 func (Dialect) MayNameAccount(text string) bool {
-	return strings.Contains(text, "://") || namesUser.MatchString(text)
+	return strings.Contains(text, "://") || namesUser().MatchString(text)
 }

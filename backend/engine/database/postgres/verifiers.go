@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // A server logs statements that fail, and often all that change users. So a statement that sets a role's password gets the verifier that
@@ -74,12 +75,12 @@ func (h *concealer) conceal(ctx context.Context, conn *pgconn.PgConn, steps []st
 }
 
 // choosesEncryption matches a statement that sets password_encryption. Its group is the value.
-var choosesEncryption = regexp.MustCompile(`(?i)\bpassword_encryption\W+(?:to\W+)?([\w-]+)`)
+var choosesEncryption = lazy.Regexp(`(?i)\bpassword_encryption\W+(?:to\W+)?([\w-]+)`)
 
 // storesVerifiers reports whether the server would store a password that the steps set as a verifier of SCRAM, and not as an MD5 hash.
 func storesVerifiers(ctx context.Context, conn *pgconn.PgConn, steps []string) (bool, error) {
 	const scram = "scram-sha-256"
-	if chosen := choosesEncryption.FindStringSubmatch(strings.Join(steps, ";")); chosen != nil {
+	if chosen := choosesEncryption().FindStringSubmatch(strings.Join(steps, ";")); chosen != nil {
 		return strings.EqualFold(chosen[1], scram), nil
 	}
 
@@ -90,17 +91,17 @@ func storesVerifiers(ctx context.Context, conn *pgconn.PgConn, steps []string) (
 var (
 	// ignored matches a comment, or a semicolon at the end of a text, as in format('... PASSWORD %L;', ...). Neither ends a statement.
 	// It matches a quoted name with two dashes too, so that they begin no comment.
-	ignored = regexp.MustCompile(`["'][\w-]+--[\w-]*["']|--[^\n]*|(?s:/\*.*?\*/)|;\s*'`)
+	ignored = lazy.Regexp(`["'][\w-]+--[\w-]*["']|--[^\n]*|(?s:/\*.*?\*/)|;\s*'`)
 
 	// awaitsPassword matches the text before a role's password, also in a DO block that assembles the statement. The text of
 	// a format may go on with other statements after the password's placeholder.
-	awaitsPassword = regexp.MustCompile(`(?i)\b(?:CREATE|ALTER)\s+(?:ROLE|USER|GROUP)\b[^;]*\bPASSWORD\b(?:\s+%\S*L[^'$]*)?[^;]*$`)
+	awaitsPassword = lazy.Regexp(`(?i)\b(?:CREATE|ALTER)\s+(?:ROLE|USER|GROUP)\b[^;]*\bPASSWORD\b(?:\s+%\S*L[^'$]*)?[^;]*$`)
 	// usesPassword matches text that makes another use of a password after all: it logs in elsewhere, or computes the hash itself.
-	usesPassword = regexp.MustCompile(`(?i)(?:\bUSER\s+MAPPING\b[^'$]*|\bmd5\s*\()[^;]*$`)
+	usesPassword = lazy.Regexp(`(?i)(?:\bUSER\s+MAPPING\b[^'$]*|\bmd5\s*\()[^;]*$`)
 )
 
 // assigns matches the text before a value that a DO block puts into a variable. Its group is the variable's name.
-var assigns = regexp.MustCompile(`(?is)^.*(?:\bDECLARE\s|\bBEGIN\s|;)\s*(\w+)[\w\s()]*(?::?=|\bDEFAULT)\s*E?$`)
+var assigns = lazy.Regexp(`(?is)^.*(?:\bDECLARE\s|\bBEGIN\s|;)\s*(\w+)[\w\s()]*(?::?=|\bDEFAULT)\s*E?$`)
 
 // replacePassword returns a statement with a verifier in place of each quoted password that it gives to a role.
 func replacePassword(statement, password, verifier string) string {
@@ -109,8 +110,8 @@ func replacePassword(statement, password, verifier string) string {
 
 	text := parts[0]
 	for i := 1; i < len(parts); i++ {
-		before := ignored.ReplaceAllString(strings.Join(parts[:i], "''"), " ")
-		after := ignored.ReplaceAllString(strings.Join(parts[i:], "''"), " ")
+		before := ignored().ReplaceAllString(strings.Join(parts[:i], "''"), " ")
+		after := ignored().ReplaceAllString(strings.Join(parts[i:], "''"), " ")
 		if goesToRole(before) || variableGoesToRole(before, after) {
 			text += "'" + verifier + "'" + parts[i]
 		} else {
@@ -122,13 +123,13 @@ func replacePassword(statement, password, verifier string) string {
 
 // goesToRole reports whether the value at the end of some code becomes a role's password.
 func goesToRole(code string) bool {
-	return awaitsPassword.MatchString(code) && !usesPassword.MatchString(code)
+	return awaitsPassword().MatchString(code) && !usesPassword().MatchString(code)
 }
 
 // variableGoesToRole reports whether the value between two pieces of code is put into a variable that is used as a role's password, and for
 // nothing else.
 func variableGoesToRole(before, after string) bool {
-	variable := assigns.FindStringSubmatch(before)
+	variable := assigns().FindStringSubmatch(before)
 	if variable == nil {
 		return false
 	}

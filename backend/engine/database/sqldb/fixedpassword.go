@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // CheckNoFixedPassword returns an error if a role gives its logins a password that is written in its statements. Whoever knows that one can
@@ -26,19 +27,19 @@ func CheckNoFixedPassword(role dialect.Role, clause *regexp.Regexp) error {
 var (
 	// quotedText matches a text in quotes or dollar quotes. Its groups have the content. Quotes are doubled within another text, as in an
 	// EXECUTE. A run of them that is followed by a space is an empty text.
-	quotedText = regexp.MustCompile(`(?i)^(?:(?:E|U&)?'+([^'\s;,)](?:\\.|''\w|[^'])*)'|"([^"]+)"|\$\w*\$([^$]+)\$|(0x[0-9a-f]+))`)
+	quotedText = lazy.Regexp(`(?i)^(?:(?:E|U&)?'+([^'\s;,)](?:\\.|''\w|[^'])*)'|"([^"]+)"|\$\w*\$([^$]+)\$|(0x[0-9a-f]+))`)
 
 	// computed matches content that stands for a value from elsewhere: a placeholder of format, or the end of a text that is continued.
-	computed = regexp.MustCompile(`^(%(\d+\$)?[sL]$|\|\|)`)
+	computed = lazy.Regexp(`^(%(\d+\$)?[sL]$|\|\|)`)
 )
 
 // beginsWithFixedPassword reports whether code begins with a literal that is not empty, and does not depend on the issued password.
 func beginsWithFixedPassword(code string) bool {
-	match := quotedText.FindStringSubmatch(code)
+	match := quotedText().FindStringSubmatch(code)
 	if match == nil {
 		return false
 	}
 
 	content := strings.Join(match[1:], "")
-	return !strings.Contains(content, "{{password}}") && !computed.MatchString(content)
+	return !strings.Contains(content, "{{password}}") && !computed().MatchString(content)
 }

@@ -2,10 +2,10 @@ package statement
 
 import (
 	"errors"
-	"regexp"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // verbs are the words with which the statements of roles usually begin.
@@ -14,11 +14,11 @@ const verbs = `(ALTER|CALL|CREATE|DELETE|DO|DROP|FLUSH|GRANT|INSERT|REASSIGN|REV
 // These match the text of a line comment. Prose has the same words as SQL, so they also ask for capitals, a placeholder or a semicolon.
 var (
 	// afterSemicolon matches a statement that follows a semicolon. Vault splits a text there, and so runs it.
-	afterSemicolon = regexp.MustCompile(`;\s*(` + verbs + `\s|(?i:` + verbs + `)\s.*(\{\{|;))`)
+	afterSemicolon = lazy.Regexp(`;\s*(` + verbs + `\s|(?i:` + verbs + `)\s.*(\{\{|;))`)
 	// afterProse matches a statement about the login that follows other words.
-	afterProse = regexp.MustCompile(`\w.*(\s|\\n)(` + verbs + `\s.*\{\{|(?i:` + verbs + `)\s.*\{\{.*;)`)
+	afterProse = lazy.Regexp(`\w.*(\s|\\n)(` + verbs + `\s.*\{\{|(?i:` + verbs + `)\s.*\{\{.*;)`)
 	// commentedOut matches a comment that begins with a statement, which is how one is turned off on purpose.
-	commentedOut = regexp.MustCompile(`^[-#\s]+` + verbs + `\s`)
+	commentedOut = lazy.Regexp(`^[-#\s]+` + verbs + `\s`)
 )
 
 // CheckComments returns an error if a line comment has a statement that its author probably expects to run. That happens when a text has
@@ -31,8 +31,8 @@ func CheckComments(syntax Syntax, text string) error {
 
 		isOneLine := !strings.Contains(strings.TrimSpace(plain), "\n")
 		for comment := range strings.Lines(strings.ReplaceAll(join(s.lineComments), "\r", syntax.carriageReturn())) {
-			swallows := isOneLine && afterProse.MatchString(comment) && !commentedOut.MatchString(comment)
-			if swallows || afterSemicolon.MatchString(comment) {
+			swallows := isOneLine && afterProse().MatchString(comment) && !commentedOut().MatchString(comment)
+			if swallows || afterSemicolon().MatchString(comment) {
 				return errors.New("a comment reaches to the end of its line, and has a statement that would not run: " +
 					"begin a new line before the statement, or put what must not run between /* and */")
 			}

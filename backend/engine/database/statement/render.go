@@ -3,17 +3,18 @@ package statement
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // plain matches values that need no escaping. Nothing can be escaped in comments, or in dollar quotes, which may contain code. So fit
 // allows only verifiers there, and plain values without "--".
-var plain = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.:+@ -]*[A-Za-z0-9_])?$`)
+var plain = lazy.Regexp(`^[A-Za-z0-9_]([A-Za-z0-9_.:+@ -]*[A-Za-z0-9_])?$`)
 
 // verifier matches a SCRAM verifier, which is as safe as a plain value. A colon follows each of its dollar signs before the next one, so
 // none of them begins a tag. It can end neither quotes nor a comment.
-var verifier = regexp.MustCompile(`^SCRAM-SHA-256\$[0-9]+:[A-Za-z0-9+/]+=+\$[A-Za-z0-9+/]+=:[A-Za-z0-9+/]+=$`)
+var verifier = lazy.Regexp(`^SCRAM-SHA-256\$[0-9]+:[A-Za-z0-9+/]+=+\$[A-Za-z0-9+/]+=:[A-Za-z0-9+/]+=$`)
 
 // Render replaces the placeholders by values. Inside quotes, a value is escaped for them. Outside, "name" and "username" become a
 // quoted name, and all others a quoted text. It returns an error if a placeholder has no value, or if a value is not allowed in
@@ -100,7 +101,7 @@ func (s Syntax) fit(p piece, value string) (string, error) {
 	}
 
 	// Only dollar quotes and comments remain. Two dashes would begin a comment in the code within dollar quotes.
-	if (!plain.MatchString(value) && !verifier.MatchString(value)) || strings.Contains(value, "--") {
+	if (!plain().MatchString(value) && !verifier().MatchString(value)) || strings.Contains(value, "--") {
 		return "", fmt.Errorf("{{%s}} is in %s, where its value cannot be escaped: move it out", p.placeholder, p.quoting)
 	}
 	return value, nil

@@ -3,22 +3,23 @@ package statement
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // braces matches a placeholder. Other braces, as in the array '{{1,2},{3,4}}', are text.
-var braces = regexp.MustCompile(`^\{\{[ \t]*([A-Za-z_][A-Za-z0-9_]*)[ \t]*\}\}`)
+var braces = lazy.Regexp(`^\{\{[ \t]*([A-Za-z_][A-Za-z0-9_]*)[ \t]*\}\}`)
 
 // dollarTag matches the tag that begins or ends a dollar quote, such as $$ or $body$.
-var dollarTag = regexp.MustCompile(`^\$(?:[A-Za-z_[:^ascii:]][A-Za-z0-9_[:^ascii:]]*)?\$`)
+var dollarTag = lazy.Regexp(`^\$(?:[A-Za-z_[:^ascii:]][A-Za-z0-9_[:^ascii:]]*)?\$`)
 
 // partialTag matches text that a value could complete to a dollar tag.
-var partialTag = regexp.MustCompile(`\$[A-Za-z0-9_[:^ascii:]]*$`)
+var partialTag = lazy.Regexp(`\$[A-Za-z0-9_[:^ascii:]]*$`)
 
 // versionMark matches the beginning of a version comment, such as /*!50001 or MariaDB's /*M!100100. A server of that version or a later one
 // runs what is in it.
-var versionMark = regexp.MustCompile(`^/\*M?![0-9]*`)
+var versionMark = lazy.Regexp(`^/\*M?![0-9]*`)
 
 // scanner reads a text once, byte by byte, and tracks the quotes and comments around each byte.
 type scanner struct {
@@ -47,7 +48,7 @@ func (s *scanner) run() error {
 			s.cut()
 
 			// Together with the dollar sign before it, the value could form the tag that ends the quote.
-			if s.quoting == dollar && partialTag.MatchString(s.text[:s.at]) {
+			if s.quoting == dollar && partialTag().MatchString(s.text[:s.at]) {
 				return fmt.Errorf("has {{%s}} after a dollar sign within a dollar quote: put a space between", m[1])
 			}
 
@@ -80,7 +81,7 @@ func (s *scanner) placeholder() []string {
 	if s.text[s.at] != '{' {
 		return nil
 	}
-	return braces.FindStringSubmatch(s.text[s.at:])
+	return braces().FindStringSubmatch(s.text[s.at:])
 }
 
 // cut ends the current piece.
@@ -140,8 +141,8 @@ func (s *scanner) outside() {
 		s.openComment(line, 1)
 	case strings.HasPrefix(rest, "--") && s.lineComment(rest):
 		s.openComment(line, 2)
-	case c == '/' && s.syntax == MySQL && versionMark.MatchString(rest):
-		s.mark(len(versionMark.FindString(rest)))
+	case c == '/' && s.syntax == MySQL && versionMark().MatchString(rest):
+		s.mark(len(versionMark().FindString(rest)))
 		s.versioned = true
 	case s.versioned && strings.HasPrefix(rest, "*/"):
 		s.mark(2)
@@ -152,7 +153,7 @@ func (s *scanner) outside() {
 
 	// A dollar sign without a tag, as in $1, is ordinary text.
 	case c == '$' && s.syntax == PostgreSQL && !s.afterWord(s.at):
-		if s.tag = dollarTag.FindString(rest); s.tag != "" {
+		if s.tag = dollarTag().FindString(rest); s.tag != "" {
 			s.quote(dollar, len(s.tag))
 			return
 		}
@@ -289,7 +290,7 @@ func trim(pieces []piece) []piece {
 }
 
 // word matches a keyword at the start of a text.
-var word = regexp.MustCompile(`^[A-Za-z_]+`)
+var word = lazy.Regexp(`^[A-Za-z_]+`)
 
 // words returns the first two words of a statement in capitals, skipping comments. A word is "" if something else comes in its place.
 func words(pieces []piece) (first, second string) {
@@ -307,7 +308,7 @@ func words(pieces []piece) (first, second string) {
 	}
 
 	rest := strings.TrimSpace(text.String())
-	first = word.FindString(rest)
-	second = word.FindString(strings.TrimSpace(rest[len(first):]))
+	first = word().FindString(rest)
+	second = word().FindString(strings.TrimSpace(rest[len(first):]))
 	return strings.ToUpper(first), strings.ToUpper(second)
 }

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // Exit codes.
@@ -214,16 +214,16 @@ func Sentence(text string) string {
 	if text == "" {
 		return text
 	}
-	text = strings.TrimSuffix(numberError.ReplaceAllStringFunc(text, plainMessage), ".")
+	text = strings.TrimSuffix(numberError().ReplaceAllStringFunc(text, plainMessage), ".")
 	return strings.ToUpper(text[:1]) + text[1:] + "."
 }
 
 // numberError matches Go's error for an invalid number or boolean. Its groups are the function, the quoted input and the reason.
-var numberError = regexp.MustCompile(`strconv\.(\w+): parsing ("[^"]*"): (invalid syntax|value out of range)`)
+var numberError = lazy.Regexp(`strconv\.(\w+): parsing ("[^"]*"): (invalid syntax|value out of range)`)
 
 // plainMessage rewrites a match of numberError for users.
 func plainMessage(text string) string {
-	switch m := numberError.FindStringSubmatch(text); {
+	switch m := numberError().FindStringSubmatch(text); {
 	case m[3] == "value out of range":
 		return m[2] + " is too large"
 	case m[1] == "ParseBool":

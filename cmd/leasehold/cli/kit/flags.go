@@ -2,12 +2,12 @@ package kit
 
 import (
 	"errors"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease/spelling"
 )
 
@@ -141,11 +141,11 @@ func FlagError(cmd *cobra.Command, err error) error {
 	if near := spelling.Nearest(name, names, min(len(name)/2, 2)); near != "" {
 		message += "\nDid you mean -" + near + "?"
 	}
-	if takesPairs.MatchString(cmd.Use) {
+	if takesPairs().MatchString(cmd.Use) {
 		message += "\nData takes no dashes: if this is a field, write " + name + "=VALUE."
 	}
 	return Usagef("%s", message)
 }
 
 // takesPairs matches the usage line of a command that takes data as arguments.
-var takesPairs = regexp.MustCompile(`=V(ALUE)?\.\.\.`)
+var takesPairs = lazy.Regexp(`=V(ALUE)?\.\.\.`)

@@ -2,13 +2,14 @@ package kit
 
 import (
 	"errors"
-	"regexp"
 
 	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // commandLike matches a word that may have been meant as a command.
-var commandLike = regexp.MustCompile(`^[\pL_-]{0,24}$`)
+var commandLike = lazy.Regexp(`^[\pL_-]{0,24}$`)
 
 // Group is the RunE of a command that only has subcommands. It runs only if none of them was named: it then prints the help, or reports the
 // unknown command.
@@ -24,7 +25,7 @@ func Group(cmd *cobra.Command, args []string) error {
 	}
 
 	// Any other word is not repeated, because it may be a secret, as in "auth TOKEN".
-	if !commandLike.MatchString(args[0]) {
+	if !commandLike().MatchString(args[0]) {
 		return Usagef("Unknown command for %s.", Quote(cmd.CommandPath()))
 	}
 

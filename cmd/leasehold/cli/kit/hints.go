@@ -9,12 +9,12 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // hint returns what to try after a refusal: the advice for that specific error if there is any, or else that for its class.
@@ -76,7 +76,7 @@ func says(e *client.Error, text string) bool {
 }
 
 // loginPath matches the path "login" of an auth method, and the paths below it. Its group is the path of the mount.
-var loginPath = regexp.MustCompile(`(?:^|/)(auth/.+/)login(?:/|$)`)
+var loginPath = lazy.Regexp(`(?:^|/)(auth/.+/)login(?:/|$)`)
 
 // CheckLoginMount returns the first thing to try if a login was denied, and "" for other errors. The server does not tell a caller
 // without a token whether the method is enabled.
@@ -86,7 +86,7 @@ func CheckLoginMount(err error) string {
 		return ""
 	}
 
-	match := loginPath.FindStringSubmatch(pathOf(e))
+	match := loginPath().FindStringSubmatch(pathOf(e))
 	if match == nil {
 		return ""
 	}

@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // exportPage is how many rows of a file are asked for at a time. It bounds the memory of the command, and the time of a turn at the node.
@@ -28,14 +28,14 @@ const month = `(jan(uary)?|feb(ruary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust
 
 var (
 	// converted matches what a spreadsheet would read as a number, a date or a truth value, such as 007, 1e5, 2027-01-05 or oct-2026.
-	converted = regexp.MustCompile(`(?i)^(-?\.?\d[\d.,:/e+%-]*|` + month + `[ ./-]?\d+|\d+[ ./-]?` + month + `|true|false)$`)
+	converted = lazy.Regexp(`(?i)^(-?\.?\d[\d.,:/e+%-]*|` + month + `[ ./-]?\d+|\d+[ ./-]?` + month + `|true|false)$`)
 	// wholeNumber matches those that it would show unchanged.
-	wholeNumber = regexp.MustCompile(`^[1-9]\d{0,10}$`)
+	wholeNumber = lazy.Regexp(`^[1-9]\d{0,10}$`)
 )
 
 // asText returns a name so that a spreadsheet does not convert it.
 func asText(name string) string {
-	if !strings.HasSuffix(name, "/") && converted.MatchString(name) && !wholeNumber.MatchString(name) {
+	if !strings.HasSuffix(name, "/") && converted().MatchString(name) && !wholeNumber().MatchString(name) {
 		return "'" + name
 	}
 	return name

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 
@@ -15,13 +14,14 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/keystore"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // fullHash matches the whole hash of a seal key. The key's fingerprint is the first 8 of these digits.
-var fullHash = regexp.MustCompile(`^[0-9a-f]{64}$`)
+var fullHash = lazy.Regexp(`^[0-9a-f]{64}$`)
 
 // prepare is the command that gets the seal key out of a backup or a disk.
 type prepare struct {
@@ -75,7 +75,7 @@ func (p *prepare) checkFlags() error {
 	p.hash = strings.ToLower(strings.TrimSpace(p.hash))
 	switch {
 	// The hash may be left out only if the key comes from a key file, and not from the backup.
-	case !fullHash.MatchString(p.hash) && (p.hash != "" || p.keyFile == ""):
+	case !fullHash().MatchString(p.hash) && (p.hash != "" || p.keyFile == ""):
 		return kit.Usagef(`Give -hash the 64 hex digits that "leasehold operator seal-key status" showed for the lost cluster. ` +
 			`They prove that the backup is yours, so the fingerprint is not enough.`)
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,12 +15,13 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // fingerprint matches the fingerprint of a key. Any other argument may be the key itself, which must be neither sent nor shown.
-var fingerprint = regexp.MustCompile(`^[0-9a-f]{8}$`)
+var fingerprint = lazy.Regexp(`^[0-9a-f]{8}$`)
 
 func sealKeyGenerateCommand(out *kit.Output) *cobra.Command {
 	return &cobra.Command{
@@ -137,7 +137,7 @@ was in use cannot be restored without it: keep a copy as long as you keep them.`
 	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "seal key file to change")
 
 	cmd.RunE = conn.WithArg(kit.OneArg("which key?"), func(cmd *cobra.Command, c *client.Client, id string) error {
-		if !fingerprint.MatchString(id) {
+		if !fingerprint().MatchString(id) {
 			return kit.Usagef("Give the fingerprint of the key, 8 hex digits as \"leasehold operator seal-key status\" shows them.")
 		}
 

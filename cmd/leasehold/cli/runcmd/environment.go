@@ -6,17 +6,17 @@ import (
 	"maps"
 	"net/url"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/lazy"
 )
 
 // placeholder matches a {{FIELD}} in a template of -env-url or -file.
-var placeholder = regexp.MustCompile(`\{\{[^{}]+\}\}`)
+var placeholder = lazy.Regexp(`\{\{[^{}]+\}\}`)
 
 // environmentOf returns the environment of a command that runs with a lease: that of this process, a variable for each field of the leased
 // secret that is not null, those that -env and -env-url ask for, and the lease's ID and duration.
@@ -92,13 +92,13 @@ func fieldText(fields map[string]any, field, flag string) (string, error) {
 
 // validTemplate reports whether a template has a placeholder, and no unfinished one.
 func validTemplate(template string) bool {
-	rest := placeholder.ReplaceAllString(template, "")
+	rest := placeholder().ReplaceAllString(template, "")
 	return rest != template && !strings.Contains(rest, "{{") && !strings.Contains(rest, "}}")
 }
 
 // expandURL fills in a template's fields, escaped for the user, password, path or query of a URL.
 func expandURL(fields map[string]any, template, flag string) (string, error) {
-	for _, match := range placeholder.FindAllString(template, -1) {
+	for _, match := range placeholder().FindAllString(template, -1) {
 		text, err := fieldText(fields, strings.Trim(match, "{ }"), flag)
 		if err != nil {
 			return "", err

@@ -28,7 +28,7 @@ func readTemplate(path, name string) (fileTemplate, error) {
 
 	// Closing braces may stand by themselves, since nested objects of JSON end with them.
 	const try = "write each field in two pairs of braces, as in password={{password}}."
-	switch rest := placeholder.ReplaceAllString(text, " "); {
+	switch rest := placeholder().ReplaceAllString(text, " "); {
 	case strings.Contains(rest, "{{"):
 		return fileTemplate{}, kit.Local(errors.New("it has a {{ that is not closed"), "reading the template "+name, try)
 	case rest == text:
@@ -40,7 +40,7 @@ func readTemplate(path, name string) (fileTemplate, error) {
 // fill returns the text with the values of the fields. They are inserted unchanged, and are not searched for placeholders.
 func (t fileTemplate) fill(fields map[string]any) ([]byte, error) {
 	var failure error
-	text := placeholder.ReplaceAllStringFunc(t.text, func(match string) string {
+	text := placeholder().ReplaceAllStringFunc(t.text, func(match string) string {
 		value, err := lineValue(fields, strings.Trim(match, "{ }"))
 		failure = cmp.Or(failure, err)
 		return value

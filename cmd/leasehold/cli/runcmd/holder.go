@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -18,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/login"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
@@ -221,12 +221,12 @@ func (h *holder) reportFailure(err error) {
 
 // refusedPath matches the last quoted path of a revocation in a refusal, and captures what precedes sys/. For a token of a parent
 // namespace, that is the lease's namespace.
-var refusedPath = regexp.MustCompile(`.*"([^" ]*)sys/leases/revoke[/"]`)
+var refusedPath = lazy.Regexp(`.*"([^" ]*)sys/leases/revoke[/"]`)
 
 // missingRevokeRule says what to do if the token's policies have refused the revocation of its lease.
 func missingRevokeRule(refusal error) string {
 	namespace := ""
-	if match := refusedPath.FindStringSubmatch(refusal.Error()); match != nil {
+	if match := refusedPath().FindStringSubmatch(refusal.Error()); match != nil {
 		namespace = match[1]
 	}
 	return "wait until it expires. To end it at once in future, add this rule to a policy of the token:\n\n" +

@@ -3,7 +3,6 @@ package tokencmd
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
+	"github.com/leasehold/leasehold/internal/lazy"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -68,7 +68,7 @@ waits for them and fails if one is left: leasehold lease revoke -sync -search -a
 
 		switch {
 		case done.Leases != 0:
-		case !self && !accessor && mode != "path" && accessorForm.MatchString(strings.TrimSpace(args[0])):
+		case !self && !accessor && mode != "path" && accessorForm().MatchString(strings.TrimSpace(args[0])):
 			return kit.Failed(kit.Missed("nothing was revoked: this is an accessor, not a token", "adding -accessor"), "revoking token")
 		case !self && mode != "path" && lease.CheckID(strings.TrimSpace(args[0])) == nil:
 			missed := kit.Missed("nothing was revoked: this is a lease ID, not a token", `"leasehold lease revoke"`)
@@ -159,4 +159,4 @@ func previewToken(ctx context.Context, c *client.Client, out *kit.Output, args [
 }
 
 // accessorForm matches an accessor, which ends in the ID of its namespace unless that is the root.
-var accessorForm = regexp.MustCompile(`^[A-Za-z0-9]{24}(\.\w+)?$`)
+var accessorForm = lazy.Regexp(`^[A-Za-z0-9]{24}(\.\w+)?$`)
