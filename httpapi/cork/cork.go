@@ -13,12 +13,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/burst"
 )
 
 const (
 	// maxHeld is how many bytes a connection holds at most.
 	maxHeld = 48 << 10
-	// MaxDelay is how long a write is held at most.
+	// MaxDelay is when the timer for held bytes is due.
 	MaxDelay = 5 * time.Millisecond
 )
 
@@ -54,8 +56,7 @@ func Of(ctx context.Context) *Conn {
 // buffers holds the buffers for held writes, which all connections share.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// Conn is a connection that holds writes back if more are likely to follow. What it still holds when it is closed is lost. That happens
-// only while a request is being served, which the closing breaks anyway.
+// Conn is a connection that holds writes back if more are likely to follow.
 type Conn struct {
 	net.Conn
 	serving atomic.Int32 // the number of handlers between Begin and End
@@ -64,10 +65,11 @@ type Conn struct {
 	mu       sync.Mutex  // guards the fields below, and keeps writes in order
 	held     *[]byte     // the bytes that wait; nil if there are none
 	timer    *time.Timer // calls flush after MaxDelay; nil before the first write is held
+	rate     burst.Meter // counts the writes
 	yielding bool        // a goroutine is in flushSoon
 }
 
-// Begin notes that a handler runs. Until its End, writes wait for the goroutines that are ready to run, which may add to them.
+// Begin notes that a handler runs. Until its End, the writes of a burst wait for the goroutines that are ready, which may add to them.
 func (c *Conn) Begin() { c.serving.Add(1) }
 
 // End notes that a handler has returned.
@@ -83,7 +85,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 
 	// A write that follows held bytes may be the end of a response, so it never waits for the timer alone.
 	corked := c.corked.Swap(false) && c.held == nil
-	mayWait := corked || c.serving.Load() > 0
+	isInBurst := c.rate.Add(1)
+	mayWait := corked || (isInBurst && c.serving.Load() > 0)
 	if !mayWait || c.heldBytes()+len(p) > maxHeld {
 		return c.writeAfterHeld(p)
 	}
@@ -94,6 +97,21 @@ func (c *Conn) Write(p []byte) (int, error) {
 		go c.flushSoon()
 	}
 	return len(p), nil
+}
+
+// Close implements net.Conn. It first sends what is held, if the socket has room for that.
+func (c *Conn) Close() error {
+	// A write that is blocked has the lock, and must be ended by the closing.
+	if c.mu.TryLock() {
+		defer c.mu.Unlock()
+
+		// TLS lets the deadline pass before it closes a connection. Errors do not matter any more.
+		if c.held != nil {
+			_ = c.Conn.SetWriteDeadline(time.Now().Add(MaxDelay))
+			_, _ = c.writeAfterHeld(nil)
+		}
+	}
+	return c.Conn.Close()
 }
 
 // heldBytes returns how many bytes wait. The caller holds mu.

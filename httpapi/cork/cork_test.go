@@ -24,6 +24,8 @@ type socket struct {
 func (s *socket) Accept() (net.Conn, error) { return s, nil }
 func (s *socket) Addr() net.Addr            { return nil }
 
+func (s *socket) SetWriteDeadline(time.Time) error { return nil }
+
 func (s *socket) Close() error {
 	s.closed = true
 	return nil
@@ -59,12 +61,17 @@ func TestWrites(t *testing.T) {
 		"cork a b wait cork c wait": {"ab", "c"},
 		"cork " + large + " b":      {large, "b"},
 
-		"begin a b":                      nil,
-		"begin a b yield c yield":        {"ab", "c"},
-		"begin a end b":                  {"ab"},
-		"begin a " + large:               {"a" + large},
-		"begin begin end cork a b end c": {"abc"},
-		"begin cork a yield":             nil,
+		"begin a b":                         {"a", "b"},
+		"begin cork a b":                    {"ab"},
+		"burst a b":                         {"a", "b"},
+		"burst begin wait wait wait wait a": {"a"},
+
+		"burst begin cork a b close":           {"ab"},
+		"burst begin a b yield c yield":        {"ab", "c"},
+		"burst begin a end b":                  {"ab"},
+		"burst begin a " + large:               {"a" + large},
+		"burst begin begin end cork a b end c": {"abc"},
+		"burst begin cork a yield":             nil,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := &socket{room: 2 * len(large)}
@@ -74,6 +81,13 @@ func TestWrites(t *testing.T) {
 				switch step {
 				case "cork":
 					c.Next()
+				case "burst":
+					for range 100 {
+						c.Write([]byte("x"))
+					}
+					s.writes = nil
+				case "close":
+					c.Close()
 				case "begin":
 					c.Begin()
 				case "end":

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"runtime"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/burst"
 )
 
 // run writes queued records until the device is closed.
@@ -15,11 +17,15 @@ func (d *device) run() {
 	defer ticker.Stop()
 
 	var records []*record
+	var rate burst.Meter
 	for {
 		select {
 		case <-d.wake:
-			// Go runs the writer right after the first caller. Yielding lets the callers that are ready queue their records for the same write.
-			runtime.Gosched()
+			// Go runs the writer right after the first caller. If the last writes were a burst, it yields, so that the callers that are
+			// ready queue their records for the same write.
+			if rate.Add(len(records)) {
+				runtime.Gosched()
+			}
 		case <-ticker.C:
 			d.saveHead()
 		case result := <-d.reopenRequests:

@@ -50,6 +50,7 @@ var allowedImports = map[string][]string{
 	"internal/awake":         {},
 	"internal/awsconfig":     {"internal/dial"},
 	"internal/backoff":       {},
+	"internal/burst":         {},
 	"internal/backup":        {"internal/seal", "client"},
 	"internal/backup/bucket": {"internal/backup", "internal/awsconfig", "internal/dial"},
 	"internal/backup/upload": {"internal/backup", "internal/snapshot", "internal/seal", "internal/lease", "internal/dial", "fsm"},
@@ -231,8 +232,8 @@ var sqlDialectImports = []string{"backend/engine/database/dialect", "backend/eng
 
 // importedByAll are leaf packages that every package may import.
 var importedByAll = []string{
-	"internal/backoff", "internal/durable", "internal/duration", "internal/fair", "internal/feature", "internal/lazy",
-	"internal/mountname", "internal/pace", "internal/sleep", "internal/suggest",
+	"internal/backoff", "internal/burst", "internal/durable", "internal/duration", "internal/fair", "internal/feature",
+	"internal/lazy", "internal/mountname", "internal/pace", "internal/sleep", "internal/suggest",
 }
 
 // commandImports returns what every group of commands may import, and more. No group imports another.
