@@ -39,6 +39,10 @@ func (x *Index) EndsBefore(at lease.Time, id string, limit int) []*lease.Lease {
 
 // ends returns up to limit leases beyond the position (at, id). In ascending order it reads no bucket after until.
 func (x *Index) ends(at lease.Time, id string, until lease.Time, limit int, descending bool) []*lease.Lease {
+	if limit <= 0 {
+		return nil
+	}
+
 	order := func(a, b *lease.Lease) int {
 		// The IDs are elsewhere in memory, so they are read only if they decide.
 		n := cmp.Compare(a.ExpireTime, b.ExpireTime)
