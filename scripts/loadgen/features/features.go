@@ -45,7 +45,7 @@ func Commands() []command.Command {
 
 func define(flags *flag.FlagSet, s *compare.Setting) command.Run {
 	against := flags.String("against", "", "a binary of OpenBao, or another one of Leasehold (default: none)")
-	rounds := command.Count(flags, "rounds", 3, "how often each is measured")
+	rounds := command.Count(flags, "rounds", 4, "how often each is measured")
 	rows := flags.String("rows", "", "a regular expression: run only the rows whose names match it")
 	skip := flags.String("skip", "", "a regular expression: leave out the rows whose names match it")
 	namesOnly := flags.Bool("list", false, "only print the names of the rows")
