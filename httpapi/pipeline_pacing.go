@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"sync/atomic"
 	"time"
 
@@ -12,7 +11,7 @@ import (
 const (
 	paceWork   = 2 * time.Millisecond
 	busyCycle  = 2 * paceWork // while they take all CPUs
-	crowdCycle = 4 * paceWork // while others wait for a turn as well
+	crowdCycle = 4 * paceWork // while further ones wait for a turn
 )
 
 // maxPacedCPUs is the number of CPUs up to which a node pauses its long reads.
@@ -23,33 +22,37 @@ const maxPacedCPUs = 2
 // A renewal needs the network several times, and Go polls that only every 10 ms while no CPU is idle. So it does not help to yield: the
 // reads must sleep, and all at the same time.
 type longReads struct {
-	cpus    int64
-	turns   int64        // how many are built at the same time
-	epoch   time.Time    // when the first cycle began
-	present atomic.Int64 // how many have a turn, or wait for one
+	cpus  int64
+	epoch time.Time // when the first cycle began
+
+	running       atomic.Int64 // how many have a turn
+	waiting       atomic.Int64 // how many wait for one
+	othersWaiting atomic.Int64 // how many other reads, such as lists, wait for one of the same turns
 }
 
-func newLongReads(cpus, turns int64) *longReads {
-	return &longReads{cpus: cpus, turns: turns, epoch: time.Now()}
-}
+func newLongReads(cpus int64) *longReads { return &longReads{cpus: cpus, epoch: time.Now()} }
 
-// paced returns the context for a read that has just got its turn.
-func (l *longReads) paced(ctx context.Context) context.Context {
-	if l.cpus > maxPacedCPUs {
-		return ctx
-	}
+// paced calls the handler of a read that has its turn, with a context in which pace.Rest has an effect.
+func (l *longReads) paced(c *call, handle func(*call) (response, error)) (response, error) {
+	l.running.Add(1)
+	defer l.running.Add(-1)
 
-	begun := time.Now()
-	return pace.NewContext(ctx, func() { l.rest(begun) })
+	begun, unpaced := time.Now(), c.ctx
+	defer func() { c.ctx = unpaced }()
+	c.ctx = pace.NewContext(unpaced, func() { l.rest(begun) })
+	return handle(c)
 }
 
 // rest sleeps until the next cycle if it is time for a pause.
 func (l *longReads) rest(begun time.Time) {
-	cycle := busyCycle
-	switch present := l.present.Load(); {
-	case present < l.cpus:
+	// A read keeps its turn while it sleeps, which must not delay a list.
+	takeAllCPUs := l.cpus <= maxPacedCPUs && l.running.Load() >= l.cpus
+	if !takeAllCPUs || l.othersWaiting.Load() > 0 {
 		return
-	case present > l.turns:
+	}
+
+	cycle := busyCycle
+	if l.waiting.Load() > 0 {
 		cycle = crowdCycle
 	}
 

@@ -1,51 +1,92 @@
 package httpapi
 
 import (
+	"runtime"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/pace"
 )
 
-func TestLongReadsPauseWhileTheyTakeAllCPUsOfASmallNode(t *testing.T) {
+// longRead is a read of one namespace, whose work takes virtual time.
+type longRead struct {
+	isSearch bool // otherwise it is a list
+	work     time.Duration
+}
+
+// run returns how long the read has taken, with its wait for a turn.
+func (r longRead) run(t *testing.T, budget *responseBudget) time.Duration {
 	const step = 100 * time.Microsecond
 
+	c := &call{ctx: t.Context()}
+	c.route, c.op, c.slots.owner.Kind = new(tableRow), route.OpList, fair.Calls
+	c.route.Pauses = r.isSearch
+
+	begun := time.Now()
+	_, err := budget.build(c, func(c *call) (response, error) {
+		for range r.work / step {
+			time.Sleep(step)
+			pace.Rest(c.ctx)
+		}
+		return response{}, nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+	return time.Since(begun)
+}
+
+func TestSearchesPauseWhileTheyTakeAllCPUsOfASmallNode(t *testing.T) {
+	// Each node here has two turns.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+
+	const work = 10 * paceWork
+	short, search, longer := longRead{true, paceWork / 2}, longRead{true, work}, longRead{true, 10 * work}
+
 	for _, c := range []struct {
-		name          string
-		cpus, present int64
-		work, want    time.Duration
+		name  string
+		cpus  int64
+		reads []longRead    // in the order of their arrival
+		want  time.Duration // for the first
 	}{
-		{"one beside an idle CPU", 2, 1, 10 * paceWork, 10 * paceWork},
-		{"one on the only CPU", 1, 1, 10 * paceWork, 10 * busyCycle},
-		{"one on each CPU", 2, 2, 10 * paceWork, 10 * busyCycle},
-		{"a crowd", 2, 20, 10 * paceWork, 10 * crowdCycle},
-		{"a short read in a crowd", 2, 20, paceWork - step, paceWork - step},
-		{"a crowd on a large node", 4, 20, 10 * paceWork, 10 * paceWork},
+		{"one beside an idle CPU", 2, []longRead{search}, work},
+		{"one on the only CPU", 1, []longRead{search}, 10 * busyCycle},
+		{"one on each CPU", 2, []longRead{search, longer}, 10 * busyCycle},
+		{"a crowd", 2, []longRead{search, longer, longer}, 10 * crowdCycle},
+		{"a short one in a crowd", 2, []longRead{short, longer, longer}, short.work},
+		{"a crowd on a large node", 4, []longRead{search, longer, longer}, work},
+		{"a list waits for their turns", 2, []longRead{search, longer, {}}, work},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			reads := newLongReads(c.cpus, 2)
-			reads.present.Store(c.present)
+			budget := newResponseBudget(0, nil)
+			budget.long.cpus = c.cpus
 
-			begun, ctx := time.Now(), reads.paced(t.Context())
-			for range c.work / step {
-				time.Sleep(step)
-				pace.Rest(ctx)
+			var all sync.WaitGroup
+			took := make([]time.Duration, len(c.reads))
+			for i, read := range c.reads {
+				all.Go(func() { took[i] = read.run(t, budget) })
+				synctest.Wait()
 			}
+			all.Wait()
 
-			if took := time.Since(begun); took != c.want {
-				t.Errorf("%s: %v of work took %v, want %v", c.name, c.work, took, c.want)
+			if took[0] != c.want {
+				t.Errorf("%s: %v of work took %v, want %v", c.name, c.reads[0].work, took[0], c.want)
 			}
 		})
 	}
 }
 
 // Go polls the network only while none of them can run.
-func TestLongReadsEndTheirPausesTogether(t *testing.T) {
+func TestSearchesEndTheirPausesTogether(t *testing.T) {
 	for _, begins := range []time.Duration{0, time.Millisecond, 5 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			reads := newLongReads(1, 2)
-			reads.present.Store(20)
+			reads := newLongReads(1)
+			reads.running.Store(2)
+			reads.waiting.Store(1)
 
 			time.Sleep(begins)
 			begun := time.Now()
@@ -53,7 +94,7 @@ func TestLongReadsEndTheirPausesTogether(t *testing.T) {
 			reads.rest(begun)
 
 			if got := time.Since(reads.epoch); got != crowdCycle {
-				t.Errorf("a read that began at %v goes on at %v, want %v", begins, got, crowdCycle)
+				t.Errorf("a search that began at %v goes on at %v, want %v", begins, got, crowdCycle)
 			}
 		})
 	}

@@ -67,7 +67,7 @@ func newResponseBudget(memoryLimit uint64, inFlight *fair.Pool) *responseBudget 
 		bytes:    fair.New(fair.Config{Size: size, Pool: inFlight, Keeps: size}),
 		building: fair.New(fair.Config{Size: turns}),
 		cpu:      newCPUTurns(),
-		long:     newLongReads(cpus, turns),
+		long:     newLongReads(cpus),
 	}
 }
 
@@ -219,10 +219,7 @@ func (r *responseBudget) build(c *call, handle func(*call) (response, error)) (r
 		return r.cpu.around(c, handleAndEncode)
 	}
 
-	r.long.present.Add(1)
-	defer r.long.present.Add(-1)
-
-	turn, err := await(c, r.building, r.turnsFor(c))
+	turn, err := r.awaitTurn(c)
 	if err != nil {
 		return response{}, err
 	}
@@ -231,8 +228,20 @@ func (r *responseBudget) build(c *call, handle func(*call) (response, error)) (r
 	// This is for the same reason as in cpuTurns.take.
 	runtime.Gosched()
 
-	unpaced := c.ctx
-	defer func() { c.ctx = unpaced }()
-	c.ctx = r.long.paced(unpaced)
+	if c.route.Pauses {
+		return r.long.paced(c, handleAndEncode)
+	}
 	return handleAndEncode(c)
+}
+
+// awaitTurn waits until a call may build its response. The reads that pause meanwhile are told who waits.
+func (r *responseBudget) awaitTurn(c *call) (*fair.Share, error) {
+	waiting := &r.long.othersWaiting
+	if c.route.Pauses {
+		waiting = &r.long.waiting
+	}
+	waiting.Add(1)
+	defer waiting.Add(-1)
+
+	return await(c, r.building, r.turnsFor(c))
 }

@@ -116,6 +116,7 @@ func (l *Lessor) countByRole(in []string, top *ranking) {
 // countByLabel adds a group for each value of a label in each of the namespaces. It looks at all their leases.
 func (l *Lessor) countByLabel(ctx context.Context, in []string, key string, top *ranking) {
 	for _, ns := range in {
+		pace.Rest(ctx)
 		for value, n := range l.replica.State.CountByLabel(ns, key, func() { pace.Rest(ctx) }) {
 			top.add(Group{Key: value, Namespace: ns, Tally: *n})
 		}

@@ -108,6 +108,7 @@ func (p *searchingPage) fill(ctx context.Context) (more bool, err error) {
 
 	// The lock is released after each step, so that a long search does not hold up the commands of the log.
 	for !p.isDone() {
+		pace.Rest(ctx)
 		if err := ctx.Err(); err != nil {
 			return false, &lease.Error{Code: lease.Unavailable, Message: "the search timed out: ask for fewer leases", Err: err}
 		}
@@ -131,7 +132,6 @@ func (p *searchingPage) fill(ctx context.Context) (more bool, err error) {
 			return false, nil
 		}
 		s.After = found.Next
-		pace.Rest(ctx)
 	}
 	return true, nil
 }

@@ -101,8 +101,8 @@ func (h *leaseHandlers) searchRoutes() []route.Row {
 			Output: client.RevocationPreview{}, Serve: h.previewRevocation,
 			Help: "Shows what a revocation of the leases that match a search would end. Revokes nothing."},
 		{Path: "sys/leases/search", Operation: route.Read, Access: route.Sudo,
-			Large: true, Input: searchFields, Output: client.FoundLeases{}, Media: []string{"text/csv", "application/x-ndjson"},
-			Serve: h.searchLeases,
+			Large: true, Pauses: true, Input: searchFields, Output: client.FoundLeases{},
+			Media: []string{"text/csv", "application/x-ndjson"}, Serve: h.searchLeases,
 			Help: "Finds leases: prefix, mount, role, accessor, display_name, auth, address, label, username, status, " +
 				"expires_before, expires_after, issued_before, issued_after, sort, after, limit, fields, format, " +
 				"include_child_namespaces."},
@@ -113,7 +113,7 @@ func (h *leaseHandlers) searchRoutes() []route.Row {
 func (h *leaseHandlers) statsRoutes() []route.Row {
 	return []route.Row{
 		{Path: "sys/leases/stats", Operation: route.Read, Access: route.Sudo,
-			Large: true, Input: statsFields, Output: client.LeaseStats{}, Serve: h.leaseStats,
+			Large: true, Pauses: true, Input: statsFields, Output: client.LeaseStats{}, Serve: h.leaseStats,
 			Help: "Counts leases by status, by expiry and by path segment: prefix, after, " +
 				"limit, mounts, include_child_namespaces; by counts them by display_name, auth, role, mount, namespace or label:KEY."},
 	}

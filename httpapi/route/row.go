@@ -73,6 +73,7 @@ type Row struct {
 	Slow       bool // it may take longer than others, usually because the handler waits for targets
 	SlowIfSync bool // the handler waits for targets only if the parameter sync requests it
 	Large      bool // it may be megabytes long; lists count as large without this mark
+	Pauses     bool // it is Large, and its handler calls pace.Rest
 	Vault204   bool // Vault has this revocation too, and responds with 204 in place of 202
 
 	// The following describes the request and the response in the OpenAPI document, where Input does not: see apidoc.Shape.
