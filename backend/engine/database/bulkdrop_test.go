@@ -232,3 +232,41 @@ func TestBulkDropAsksTheReplicas(t *testing.T) {
 	r.replica.Close()
 	wantNoneDropped("the replica is down", l)
 }
+
+// A lock-out gives a replica a second to catch up. A bulk drop that has waited there in vain must not shorten that time.
+func TestABulkDropLeavesALockOutItsTimeAtAReplica(t *testing.T) {
+	t.Parallel() // it has its own servers, and waits for a replica that lags
+	r := newReplicated(t, "postgres")
+	r.srv.Exec(t, "GRANT pg_signal_backend TO leasehold")
+	r.connectWith(fields{"replicas": r.replica.Addr, "tls_ca": r.srv.CA + r.replica.CA})
+	r.role("app", nil)
+	later := r.issue("app")
+	later.sessionAt(t, r.replica)
+
+	// The replica has never seen this login. That is no obstacle to its lock-out, but to its bulk drop.
+	r.replica.Exec(t, r.pause)
+	eventually(t, "a pause", func() bool { return r.replica.Column(t, "SELECT pg_get_wal_replay_pause_state()")[0] == "paused" })
+	unknown := r.issue("app")
+	must(t, r.wantLockOut(t, 1, unknown))
+	if n, err := r.destroyBatch(t.Context(), unknown); n != 0 || err == nil {
+		t.Fatalf("got %d, %v, want an error", n, err)
+	}
+
+	// The replica catches up half a second into the next lock-out. Until then it admits the login, as to a client's pool that reconnects.
+	lockedOut := make(chan error, 1)
+	go func() {
+		_, err := r.lockOut(later)
+		lockedOut <- err
+	}()
+	time.Sleep(500 * time.Millisecond)
+	session, refusal := r.replica.Login(t.Context(), later.name, later.password)
+	r.replica.Exec(t, r.resume)
+
+	if err := <-lockedOut; err != nil {
+		t.Errorf("the lock-out has given up on the replica: %v", err)
+	}
+	if refusal == nil {
+		defer session.Close()
+		wantEnded(t, session, true)
+	}
+}
