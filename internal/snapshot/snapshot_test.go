@@ -310,3 +310,14 @@ func TestACodeOfAnOldDataKeyIsRefused(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// gunzip -N gives the unpacked file the time in the header, and "file" shows it.
+func TestTheGzipHeaderHasNoFalseTime(t *testing.T) {
+	unzipped, err := gzip.NewReader(bytes.NewReader(newCluster(t, "c").archive(t)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := unzipped.ModTime; !got.IsZero() {
+		t.Errorf("the header has the time %v, want none, as in earlier releases", got.UTC())
+	}
+}
