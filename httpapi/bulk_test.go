@@ -101,3 +101,15 @@ func TestAListAllocatesNothingForEachKey(t *testing.T) {
 		}
 	})
 }
+
+// encoding/json sorts the members of an object, so the metadata comes before the subkeys.
+func TestSubkeysAreSentLikeOtherData(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newKVRig(t)
+		want(t, "write", r.root("PUT", "two/data/a", `{"data":{"a":1}}`), http.StatusOK)
+
+		if got := r.root("GET", "two/subkeys/a", "").text; !strings.Contains(got, `"data":{"metadata":`) {
+			t.Errorf("got %s, want the metadata first", got)
+		}
+	})
+}
