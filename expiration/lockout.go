@@ -53,8 +53,14 @@ func (r *run) startBatch(ctx context.Context, b Batch) {
 		}
 		lo.pass(b)
 
+		call, cancel := context.WithCancel(ctx)
+		if b.Destroys {
+			lo.GivesWayAt, lo.interrupt = r.Now().Add(slowAfter), cancel
+		}
+
 		r.tasks.Go(func() {
-			result := r.callBatch(ctx, b, claim)
+			defer cancel()
+			result := r.callBatch(call, b, claim)
 			r.done <- func() {
 				r.endBatch(lo, b, share)
 				r.noteBatch(lo, b, claim.Leases, result)
@@ -95,6 +101,7 @@ func (r *run) beginBatch(lo *LockOut, b Batch) {
 // endBatch frees the slot of a batch, and lets attempts at its leases begin.
 func (r *run) endBatch(lo *LockOut, b Batch, share *fair.Share) {
 	clear(lo.Running)
+	lo.GivesWayAt, lo.interrupt = 0, nil
 	share.Release()
 	r.freeSlot(b.Endpoint)
 }
