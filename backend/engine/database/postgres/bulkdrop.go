@@ -87,7 +87,7 @@ func (s *server) withoutReplicaSessions(ctx context.Context, names []string) ([]
 	// The replicas are visited concurrently, so each has its own element.
 	connected := make([][]string, len(s.replicas))
 
-	err := s.replicas.Sweep(ctx, func(ctx context.Context, r *sqldb.Replica) (closed bool, err error) {
+	err := s.replicas.Confirm(ctx, func(ctx context.Context, r *sqldb.Replica) (closed bool, err error) {
 		err = (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {
 			results, err := query(ctx, conn, "SELECT pg_is_in_recovery(), count(*), bool_or(rolcanlogin)"+rolesNamed(names))
 			if err != nil {

@@ -34,10 +34,28 @@ func CheckTimeForTurn(ctx context.Context) error {
 // Sweep ends the sessions of a lock-out at all replicas at once. end has the same meaning as for EndSessions, but Sweep gives up sooner on
 // a replica that hangs or lags.
 func (list Replicas) Sweep(ctx context.Context, end func(context.Context, *Replica) (bool, error)) error {
+	return list.atOnce(func(r *Replica) error { return r.sweep(ctx, end) })
+}
+
+// Confirm repeats a check at all replicas at once, until it reports true or a sweep's time is up. It may wait for more than a sweep does,
+// so its failure does not make a replica count as slow.
+func (list Replicas) Confirm(ctx context.Context, check func(context.Context, *Replica) (bool, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, replicaSweepTimeout)
+	defer cancel()
+
+	return list.atOnce(func(r *Replica) error { return r.untilClosed(ctx, check) })
+}
+
+// atOnce calls visit for all replicas concurrently. Its error names those at which that has failed.
+func (list Replicas) atOnce(visit func(*Replica) error) error {
 	errs := make([]error, len(list))
 	var wg sync.WaitGroup
 	for i, r := range list {
-		wg.Go(func() { errs[i] = r.sweep(ctx, end) })
+		wg.Go(func() {
+			if err := visit(r); err != nil {
+				errs[i] = fmt.Errorf("at replica %s: %w", r.Addr, err)
+			}
+		})
 	}
 	wg.Wait()
 	return errors.Join(errs...)
@@ -62,5 +80,5 @@ func (r *Replica) sweep(ctx context.Context, end func(context.Context, *Replica)
 	if ctx.Err() != nil && limit == replicaSweepTimeout {
 		r.slowSweepUntil.Store(new(time.Now().Add(slowReplicaPeriod)))
 	}
-	return fmt.Errorf("at replica %s: %w", r.Addr, err)
+	return err
 }
