@@ -82,6 +82,9 @@ func Write(w io.Writer, meta Meta, body io.Reader, of Cluster, ring *seal.Keyrin
 	if err != nil {
 		return fmt.Errorf("begin snapshot: %w", err)
 	}
+
+	// In gzip's header this means no time. The library would write Go's zero time as a date in 2042.
+	zipped.ModTime = time.Unix(0, 0)
 	archive := tar.NewWriter(zipped)
 
 	text, err := json.Marshal(meta)
