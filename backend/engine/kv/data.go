@@ -114,6 +114,11 @@ func withMetadata(name string, shown []byte, about map[string]any) (*backend.Res
 	if err != nil {
 		return nil, &lease.Error{Code: lease.Internal, Message: "the metadata cannot be encoded", Err: err}
 	}
+
+	// The members are sorted, as in every other response.
+	if name > "metadata" {
+		return &backend.Response{Encoded: slices.Concat([]byte(`{"metadata":`), metadata, []byte(`,"`+name+`":`), shown, []byte("}"))}, nil
+	}
 	return &backend.Response{Encoded: slices.Concat([]byte(`{"`+name+`":`), shown, []byte(`,"metadata":`), metadata, []byte("}"))}, nil
 }
 
