@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -25,8 +26,9 @@ type longReads struct {
 	cpus  int64
 	epoch time.Time // when the first cycle began
 
-	running       atomic.Int64 // how many have a turn
+	running       atomic.Int64 // how many have a turn, or encode the next part of a stream
 	waiting       atomic.Int64 // how many wait for one
+	streams       atomic.Int64 // how many are being sent as a stream
 	othersWaiting atomic.Int64 // how many other reads, such as lists, wait for one of the same turns
 }
 
@@ -43,6 +45,28 @@ func (l *longReads) paced(c *call, handle func(*call) (response, error)) (respon
 	return handle(c)
 }
 
+// pacedStream is paced for a response that is encoded while it is sent, after its turn.
+func (l *longReads) pacedStream(c *call, stream func(http.ResponseWriter) error) error {
+	l.streams.Add(1)
+	defer l.streams.Add(-1)
+
+	_, err := l.paced(c, func(c *call) (response, error) { return response{}, stream(restingWriter{c.w, l}) })
+	return err
+}
+
+// restingWriter keeps a stream from counting as running while it waits for its client.
+type restingWriter struct {
+	http.ResponseWriter
+	reads *longReads
+}
+
+// Write implements io.Writer.
+func (w restingWriter) Write(p []byte) (int, error) {
+	w.reads.running.Add(-1)
+	defer w.reads.running.Add(1)
+	return w.ResponseWriter.Write(p)
+}
+
 // rest sleeps until the next cycle if it is time for a pause.
 func (l *longReads) rest(begun time.Time) {
 	// A read keeps its turn while it sleeps, which must not delay a list.
@@ -51,8 +75,9 @@ func (l *longReads) rest(begun time.Time) {
 		return
 	}
 
+	// Streams have no turns that limit their number, and each must be over before its connection's timeout.
 	cycle := busyCycle
-	if l.waiting.Load() > 0 {
+	if l.waiting.Load() > 0 && l.streams.Load() == 0 {
 		cycle = crowdCycle
 	}
 

@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"runtime"
 	"sync"
 	"testing"
@@ -78,6 +80,41 @@ func TestSearchesPauseWhileTheyTakeAllCPUsOfASmallNode(t *testing.T) {
 			}
 		})
 	}
+}
+
+// slowClient takes a second for each write.
+type slowClient struct{ *httptest.ResponseRecorder }
+
+func (slowClient) Write(p []byte) (int, error) {
+	time.Sleep(time.Second)
+	return len(p), nil
+}
+
+func TestAnExportPausesAndTakesNoCPUWhileItsClientIsSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reads, c := newLongReads(1), &call{ctx: t.Context()}
+		c.w = slowClient{httptest.NewRecorder()}
+
+		var export sync.WaitGroup
+		defer export.Wait()
+		export.Go(func() {
+			reads.pacedStream(c, func(w http.ResponseWriter) error {
+				time.Sleep(paceWork)
+				pace.Rest(c.ctx)
+				if got := time.Since(reads.epoch); got != busyCycle {
+					t.Errorf("the export goes on at %v, want %v", got, busyCycle)
+				}
+
+				_, err := w.Write([]byte("a line"))
+				return err
+			})
+		})
+
+		time.Sleep(time.Second / 2)
+		if got := reads.running.Load(); got != 0 {
+			t.Errorf("%d reads count as running while the client is slow, want none", got)
+		}
+	})
 }
 
 // Go polls the network only while none of them can run.

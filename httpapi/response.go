@@ -63,6 +63,9 @@ func (p *pipeline) respond(c *call, resp response) error {
 			p.fail(c, err)
 			return err
 		}
+		if c.route.Pauses {
+			return p.budget.long.pacedStream(c, resp.Stream)
+		}
 		return resp.Stream(c.w)
 	}
 

@@ -163,7 +163,7 @@ func (h *leaseHandlers) searchLeases(c route.Call) (route.Response, error) {
 		warnings = append(warnings,
 			"no index covers this search, and it has not scanned all leases yet: continue with 'after' set to 'next'")
 	}
-	leases := describeAllFound(found.Leases, covered, fields, c.Now())
+	leases := describeAllFound(c, found.Leases, covered, fields)
 
 	// The formats with one lease on each line have no envelope, so what it would say goes into headers.
 	if format != "json" {
@@ -180,7 +180,7 @@ func (h *leaseHandlers) searchLeases(c route.Call) (route.Response, error) {
 	}
 
 	page := client.FoundLeases{Next: found.Next, Username: username, Scope: covered.Scope}
-	encoded, err := encodeFound(c.Context(), page, fields, leases)
+	encoded, err := encodeFound(page, fields, leases)
 	return route.Response{Data: encoded, Warnings: warnings, MountType: route.SystemType}, err
 }
 

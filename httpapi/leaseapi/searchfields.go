@@ -3,7 +3,6 @@ package leaseapi
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/csv"
 	"encoding/json"
 	"io"
@@ -37,13 +36,17 @@ func chosenFields(in *field.Reader, withChildren bool) leasetable.Choice {
 	return chosen
 }
 
-// describeAllFound yields the leases that a search in a scope has found, with at least the chosen fields.
-func describeAllFound(found []lessor.FoundLease, in *route.Scope, fields leasetable.Choice, now lease.Time) iter.Seq[*client.FoundLease] {
+// describeAllFound yields the leases that a search in a scope has found, with at least the chosen fields. It may pause between two.
+func describeAllFound(c route.Call, found []lessor.FoundLease, in *route.Scope, fields leasetable.Choice) iter.Seq[*client.FoundLease] {
 	// The name at the target may have to be derived, which takes time.
 	withUsername := fields.Has("username")
+	now := c.Now()
 
 	return func(yield func(*client.FoundLease) bool) {
 		for i := range found {
+			// A stream is written after its handler has returned, and the call has another context by then.
+			pace.Rest(c.Context())
+
 			f := &found[i]
 			l := describeFound(f, now)
 			l.Namespace, l.EndTime = in.Names[f.Lease.Namespace], describe.Time(f.End)
@@ -65,8 +68,7 @@ func describeAllFound(found []lessor.FoundLease, in *route.Scope, fields leaseta
 var pageBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // encodeFound returns a page as JSON, with the leases as its list. They are encoded one by one, so that the work can pause.
-func encodeFound(ctx context.Context, page client.FoundLeases, fields leasetable.Choice, found iter.Seq[*client.FoundLease],
-) (route.Encoded, error) {
+func encodeFound(page client.FoundLeases, fields leasetable.Choice, found iter.Seq[*client.FoundLease]) (route.Encoded, error) {
 	// The list is the first member, so the first closing bracket is its end.
 	page.Leases = []client.FoundLease{}
 	empty, err := json.Marshal(page)
@@ -93,7 +95,6 @@ func encodeFound(ctx context.Context, page client.FoundLeases, fields leasetable
 			return nil, err
 		}
 		text.Truncate(text.Len() - 1)
-		pace.Rest(ctx)
 	}
 
 	text.Write(empty[listEnd:])
