@@ -101,7 +101,7 @@ func (r *run) logBatch(ctx context.Context, b Batch, name mountname.Name, size i
 	}
 	attrs := append(endpointAttrs(name, b.Endpoint), counted, result.count, "batch", size)
 
-	// A call that was interrupted, or cancelled at the end of the leadership, is not reported as a failure.
+	// A call that was cancelled at the end of the leadership is not reported as a failure.
 	failed := result.err != nil && ctx.Err() == nil
 	if failed {
 		attrs = append(attrs, "err", name.Qualify(lease.CauseText(result.err)))

@@ -150,23 +150,28 @@ func TestABatchThatFailsToDestroyLeavesAllToTheAttempts(t *testing.T) {
 // Ending access is more urgent than cleaning up. A batch that destroys can take seconds where a lock-out does not: it waits for durable
 // commits, for replicas and for clients that are logging in.
 func TestALockOutDoesNotWaitForABatchThatDestroys(t *testing.T) {
-	const first, second = 2000, 1000
-	bubble(t, func(r *rig) {
-		d := r.withBatchDestroyer(first, lease.MountConfig{})
-		d.refuses = batchFailures["it hangs"]
-		for i := range second {
-			r.target(id("a/later", i), time.Minute)
-		}
-		revoke := func(prefix string) {
-			r.must(&command.OpenJob{Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: prefix}, Cause: "revoked"})
-		}
-		r.lead(2, d.use)
+	const first = 5000
+	for _, second := range []int{5, 1000} {
+		bubble(t, func(r *rig) {
+			d := r.withBatchDestroyer(first, lease.MountConfig{})
+			d.refuses = batchFailures["it hangs"]
+			for i := range second {
+				r.target(id("a/later", i), time.Minute)
+			}
+			revoke := func(prefix string) {
+				r.must(&command.OpenJob{Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: prefix}, Cause: "revoked"})
+			}
+			r.lead(2, d.use)
 
-		revoke("a/creds")
-		d.wantDeadAfter(8*callTime, first)
+			revoke("a/creds")
+			d.wantDeadAfter(time.Second, first)
+			if got := d.batchCount(); got != 1 {
+				t.Fatalf("%d batches have begun to destroy, want 1", got)
+			}
 
-		revoke("a/later")
-		d.wantDeadAfter(time.Second, first+second)
-		r.waitEmpty("a", time.Minute)
-	})
+			revoke("a/later")
+			d.wantDeadAfter(time.Second, first+second)
+			r.waitEmpty("a", 2*time.Minute)
+		})
+	}
 }

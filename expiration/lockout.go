@@ -28,7 +28,7 @@ const (
 func (r *run) startBatch(ctx context.Context, b Batch) {
 	lo := r.busy.LockOuts[b.Endpoint]
 	if lo == nil {
-		lo = &LockOut{Running: map[string]bool{}, Counted: map[string]bool{}}
+		lo = &LockOut{Running: map[string]bool{}, Counted: map[string]bool{}, Destroying: map[string]bool{}}
 		r.busy.LockOuts[b.Endpoint] = lo
 	}
 
@@ -53,14 +53,8 @@ func (r *run) startBatch(ctx context.Context, b Batch) {
 		}
 		lo.pass(b)
 
-		call, cancel := context.WithCancel(ctx)
-		if b.Destroys {
-			lo.GivesWayAt, lo.interrupt = r.Now().Add(slowAfter), cancel
-		}
-
 		r.tasks.Go(func() {
-			defer cancel()
-			result := r.callBatch(call, b, claim)
+			result := r.callBatch(ctx, b, claim)
 			r.done <- func() {
 				r.endBatch(lo, b, share)
 				r.noteBatch(lo, b, claim.Leases, result)
@@ -72,16 +66,25 @@ func (r *run) startBatch(ctx context.Context, b Batch) {
 // pass moves on to the leases after those that the plan has considered for a batch.
 func (lo *LockOut) pass(b Batch) {
 	if b.Destroys {
-		lo.Batchable = lo.Batchable[b.Taken:]
+		// A lock-out that has failed during the claim has emptied the list.
+		lo.Batchable = lo.Batchable[min(b.Taken, len(lo.Batchable)):]
 	} else {
 		lo.Passed = b.Passed
 	}
 }
 
+// underWay returns the set for the IDs of a batch while that runs.
+func (lo *LockOut) underWay(b Batch) map[string]bool {
+	if b.Destroys {
+		return lo.Destroying
+	}
+	return lo.Running
+}
+
 // beginBatch takes a slot for a batch, and keeps attempts away from its leases.
 func (r *run) beginBatch(lo *LockOut, b Batch) {
 	for _, id := range b.IDs {
-		lo.Running[id] = true
+		lo.underWay(b)[id] = true
 	}
 	lo.Yield = true
 
@@ -100,8 +103,7 @@ func (r *run) beginBatch(lo *LockOut, b Batch) {
 
 // endBatch frees the slot of a batch, and lets attempts at its leases begin.
 func (r *run) endBatch(lo *LockOut, b Batch, share *fair.Share) {
-	clear(lo.Running)
-	lo.GivesWayAt, lo.interrupt = 0, nil
+	clear(lo.underWay(b))
 	share.Release()
 	r.freeSlot(b.Endpoint)
 }
@@ -151,7 +153,7 @@ func (r *run) noteBatch(lo *LockOut, b Batch, claimed []*lease.Lease, result bat
 // their last batches may have failed, so they begin at the front of the queue after the outage.
 func (r *run) updateLockOuts(v *fsm.View) {
 	for e, lo := range r.busy.LockOuts {
-		if len(lo.Running) > 0 {
+		if len(lo.Running) > 0 || len(lo.Destroying) > 0 {
 			continue
 		}
 

@@ -72,7 +72,6 @@ type Claim struct {
 type Todo struct {
 	Expire       []*command.Ref          // the leases to end, in one command
 	Batches      []Batch                 // the batches to begin
-	Interrupt    []lease.Endpoint        // where the batch that destroys is to be ended
 	Claim        []Claim                 // the attempts to begin, in one command
 	ClaimTimeout time.Duration           // the timeout of that command's claims
 	Sweeps       []*command.Sweep        // the next steps of revocation jobs

@@ -11,10 +11,15 @@ const maxBatchable = 1 << 17
 // planDestroyBatch plans a batch that destroys credentials which earlier ones have disabled, and reports whether there is one. It is called
 // only if the mount gets no lock-out now, since ending access is more urgent than cleaning up.
 func planDestroyBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, tenant string, s *slots, working []lease.Endpoint) bool {
+	// The tenant's last batch is left for a lock-out.
+	if _, room := usage(busy.BatchLimit, tenant); room-len(todo.Batches) <= 1 {
+		return false
+	}
+
 	for _, e := range working {
 		lo := busy.lockOut(e)
 		calls := busy.Calls[e]
-		if len(lo.Batchable) == 0 || !lo.hasTurn(calls) || !s.admits(e, calls) {
+		if len(lo.Batchable) == 0 || len(lo.Destroying) > 0 || !lo.hasTurn(calls) || !s.admits(e, calls) {
 			continue
 		}
 

@@ -98,9 +98,6 @@ func (r *run) start(ctx context.Context, todo *Todo) {
 	if len(todo.Expire) > 0 {
 		r.expire(ctx, todo.Expire)
 	}
-	for _, e := range todo.Interrupt {
-		r.busy.LockOuts[e].interrupt()
-	}
 	for _, b := range todo.Batches {
 		r.startBatch(ctx, b)
 	}
