@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/pace"
 )
 
@@ -27,12 +28,24 @@ type longReads struct {
 	epoch time.Time // when the first cycle began
 
 	running       atomic.Int64 // how many have a turn, or encode the next part of a stream
-	waiting       atomic.Int64 // how many wait for one
+	waiting       atomic.Int64 // how many wait for a turn, or for the budget of their response
 	streams       atomic.Int64 // how many are being sent as a stream
-	othersWaiting atomic.Int64 // how many other reads, such as lists, wait for one of the same turns
+	othersWaiting atomic.Int64 // how many other reads, such as lists, wait for the same
 }
 
 func newLongReads(cpus int64) *longReads { return &longReads{cpus: cpus, epoch: time.Now()} }
+
+// await waits for a turn or for bytes, which reads keep while they pause. It lets them know who waits.
+func (l *longReads) await(c *call, limit *fair.Limit, amount int64) (*fair.Share, error) {
+	waiting := &l.othersWaiting
+	if c.route.Pauses {
+		waiting = &l.waiting
+	}
+	waiting.Add(1)
+	defer waiting.Add(-1)
+
+	return await(c, limit, amount)
+}
 
 // paced calls the handler of a read that has its turn, with a context in which pace.Rest has an effect.
 func (l *longReads) paced(c *call, handle func(*call) (response, error)) (response, error) {
@@ -69,7 +82,7 @@ func (w restingWriter) Write(p []byte) (int, error) {
 
 // rest sleeps until the next cycle if it is time for a pause.
 func (l *longReads) rest(begun time.Time) {
-	// A read keeps its turn while it sleeps, which must not delay a list.
+	// A read keeps its turn and its budget while it sleeps, which must not delay a list.
 	takeAllCPUs := l.cpus <= maxPacedCPUs && l.running.Load() >= l.cpus
 	if !takeAllCPUs || l.othersWaiting.Load() > 0 {
 		return

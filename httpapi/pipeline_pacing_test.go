@@ -136,3 +136,36 @@ func TestSearchesEndTheirPausesTogether(t *testing.T) {
 		})
 	}
 }
+
+// An export keeps its part of the budget while it sleeps.
+func TestAListThatWaitsForBudgetDoesNotWaitForPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const work, step = 10 * paceWork, 100 * time.Microsecond
+		budget := newResponseBudget(0, nil)
+		budget.long.cpus = 1
+
+		export, list := &call{ctx: t.Context()}, &call{ctx: t.Context()}
+		export.w, export.slots.owner.Kind = httptest.NewRecorder(), fair.Calls
+		list.route, list.op, list.slots.owner.Kind = new(tableRow), route.OpList, fair.Calls
+		if export.slots.response = budget.bytes.TryAcquire(export.owner(), budget.bytes.Size()); export.slots.response == nil {
+			t.Fatal("the export has got no budget")
+		}
+
+		go func() {
+			defer budget.release(export)
+			budget.long.pacedStream(export, func(http.ResponseWriter) error {
+				for range work / step {
+					time.Sleep(step)
+					pace.Rest(export.ctx)
+				}
+				return nil
+			})
+		}()
+
+		begun := time.Now()
+		_, err := budget.read(list, func(*call) (response, error) { return response{Response: route.Response{Held: 1 << 20}}, nil })
+		if took := time.Since(begun); err != nil || took > work {
+			t.Errorf("the list took %v and got %v, want at most the export's %v of work", took, err, work)
+		}
+	})
+}

@@ -176,7 +176,7 @@ func (r *responseBudget) read(c *call, handle func(*call) (response, error)) (re
 	}
 
 	// A response that exceeds the budget is dropped, and built again when it fits.
-	if c.slots.response, err = await(c, r.bytes, size); err != nil {
+	if c.slots.response, err = r.long.await(c, r.bytes, size); err != nil {
 		return response{}, err
 	}
 
@@ -219,7 +219,7 @@ func (r *responseBudget) build(c *call, handle func(*call) (response, error)) (r
 		return r.cpu.around(c, handleAndEncode)
 	}
 
-	turn, err := r.awaitTurn(c)
+	turn, err := r.long.await(c, r.building, r.turnsFor(c))
 	if err != nil {
 		return response{}, err
 	}
@@ -232,16 +232,4 @@ func (r *responseBudget) build(c *call, handle func(*call) (response, error)) (r
 		return r.long.paced(c, handleAndEncode)
 	}
 	return handleAndEncode(c)
-}
-
-// awaitTurn waits until a call may build its response. The reads that pause meanwhile are told who waits.
-func (r *responseBudget) awaitTurn(c *call) (*fair.Share, error) {
-	waiting := &r.long.othersWaiting
-	if c.route.Pauses {
-		waiting = &r.long.waiting
-	}
-	waiting.Add(1)
-	defer waiting.Add(-1)
-
-	return await(c, r.building, r.turnsFor(c))
 }
