@@ -99,7 +99,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Close implements net.Conn. It first sends what is held, if the socket has room for that.
+// Close implements net.Conn. It first tries to send what is held.
 func (c *Conn) Close() error {
 	// A write that is blocked has the lock, and must be ended by the closing.
 	if c.mu.TryLock() {

@@ -23,7 +23,7 @@ func (d *device) run() {
 		case <-d.wake:
 			// Go runs the writer right after the first caller. If the last writes were a burst, it yields, so that the callers that are
 			// ready queue their records for the same write.
-			if rate.Add(len(records)) {
+			if rate.Add(0) {
 				runtime.Gosched()
 			}
 		case <-ticker.C:
@@ -47,6 +47,7 @@ func (d *device) run() {
 		// The records were taken first, so that one that was queued after a deletion never goes to the deleted file.
 		d.reopenIfDeleted()
 		d.write(records)
+		rate.Add(len(records))
 		clear(records)
 
 		switch {
