@@ -55,9 +55,6 @@ func run(args []string) int {
 	ctx, stopHandling := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, func() { time.AfterFunc(signalInterval, stopHandling) })
 
-	if mayCallOthers(args) {
-		loadBuiltInRoots()
-	}
 	return cli.Run(ctx, args, cliOptions())
 }
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"crypto/x509"
-	"slices"
 	"sync"
 
 	"golang.org/x/crypto/x509roots/fallback/bundle"
@@ -22,14 +21,3 @@ var loadBuiltInRoots = sync.OnceFunc(func() {
 	}
 	x509.SetFallbackRoots(pool)
 })
-
-// clusterCommands connect to nothing but the cluster. They need public CAs only if no other is given, and then ask for them.
-var clusterCommands = []string{
-	"audit", "auth", "delete", "kv", "lease", "list", "login", "namespace", "policy", "read", "secrets", "status", "token", "unwrap",
-	"version", "write",
-}
-
-// mayCallOthers reports whether a command line may connect to something other than the cluster.
-func mayCallOthers(args []string) bool {
-	return len(args) == 0 || !slices.Contains(clusterCommands, args[0])
-}

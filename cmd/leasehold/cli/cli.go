@@ -55,7 +55,7 @@ type Options struct {
 	CheckPolicy func(text string) (warnings []string, err error)
 	// NeedsSudo reports whether the API requires sudo for a request.
 	NeedsSudo func(*http.Request) bool
-	// LoadRoots makes the certificates of public CAs available. It is called before a connection that has no CA of its own, and may be nil.
+	// LoadRoots makes the certificates of public CAs available. It is called only if the command may need them, and may be nil.
 	LoadRoots func()
 	// MountTypes returns the types of secrets engines and of auth methods that the server offers.
 	MountTypes func() (engines, methods []string)
@@ -74,6 +74,10 @@ func Run(ctx context.Context, args []string, options Options) int {
 	// "run", "connect" and "lock" start this binary again as a helper process, which does not go through the tree of commands.
 	if code, ran := supervise.RunHelper(args); ran {
 		return code
+	}
+
+	if options.LoadRoots != nil && mayCallOthers(args) {
+		options.LoadRoots()
 	}
 
 	// A command whose output could not be written must not exit with 0, so the first error of a write is kept.
