@@ -22,6 +22,9 @@ func section(t *testing.T, page, anchor string) string {
 var headlineSources = map[string]string{
 	"0.16 s (median)": "| kill -9 of the leader | processes | 20 | 42,385 | 0 | 0.16 s,",
 
+	"0.23 of its time, as the median of 91 jobs; 78 cost at most half. Idle nodes cost 1.9 times as much": "the median of the 91 jobs " +
+		"that both have is 0.23 of its CPU time, and 78 of them cost at most half",
+
 	"0 of 28,240, in 20 kills of the leader": "lost in 20 kills of the leader | 0 of 28,240 |",
 
 	"none of 5,479, in 500 kills of the leader while it created them": "| 500 kills of the leader, 0 to 200 ms after it began to issue " +
