@@ -12,8 +12,8 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/awake"
-	"github.com/leasehold/leasehold/internal/awake/awaketest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/awaketest"
 )
 
 func TestL16_APauseIsNoFailedCall(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/lease/spelling"
+	"github.com/leasehold/leasehold/internal/spelling"
 )
 
 // RefuseIdleOptions returns an error for an option of a mount that has no effect, although it looks like a setting. Any other option is

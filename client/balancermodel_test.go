@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 // front is one address, served by a real HTTP server in memory. Each connection comes from a host of its own, so that it can be cut alone.

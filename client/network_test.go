@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 // dialWith makes the clients that a test creates connect with dial. They copy http.DefaultTransport, so the test cannot be parallel.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/internal/testseed"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testseed"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 // oneFault is trouble at a single address that a holder can survive: either by waiting, or on another connection. It cannot tell which.

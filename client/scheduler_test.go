@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 func keepFor(t *testing.T, c *client.Client, id string, seconds int64, config client.RenewerConfig) *client.Renewer {

@@ -8,10 +8,10 @@ import (
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/cluster/peer"
+	"github.com/leasehold/leasehold/cluster/snapshot"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
 // ClusterID returns the ID of the cluster to which this node's data belongs, "" while that is not known.

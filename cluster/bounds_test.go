@@ -12,7 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 // These tests assert the times in docs/internals/guarantees.md, with the timeouts of production. Raft draws its timeouts at random, so each

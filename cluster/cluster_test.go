@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 // within returns a context with a time-out for one call of a test.

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // withSnapshots returns the directory of a stopped node that has two snapshots and a log reaching back to the older one.

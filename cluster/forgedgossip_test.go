@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 // Messages of memberlist: a byte for the type, and a map in msgpack.

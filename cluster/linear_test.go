@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/testseed"
+	"github.com/leasehold/leasehold/internal/testonly/testseed"
 )
 
 // Issuing, renewing, revoking and looking up a lease are linearizable at the default consistency, during partitions, one-way cuts

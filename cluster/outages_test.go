@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/testseed"
+	"github.com/leasehold/leasehold/internal/testonly/testseed"
 )
 
 // cachedFile is a disk.File that can lose what was not synced.

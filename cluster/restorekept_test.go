@@ -7,10 +7,10 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/snapshot"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
-	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
 // savedBeforeTokensChange is saved for a state with the tokens "lasting" and "revoked". It then revokes the latter, and creates "newer".

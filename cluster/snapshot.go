@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/snapshot"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
 // Snapshot takes a snapshot of this node's state and opens it. The caller must close the reader.

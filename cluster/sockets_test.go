@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/gossip"
-	"github.com/leasehold/leasehold/internal/porttest"
+	"github.com/leasehold/leasehold/internal/testonly/porttest"
 )
 
 // These tests run on the wall clock, for what the simulated network cannot show: gossip's own UDP and TCP, and writes that block

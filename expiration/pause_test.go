@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/awake"
-	"github.com/leasehold/leasehold/internal/awake/awaketest"
+	"github.com/leasehold/leasehold/internal/testonly/awaketest"
 )
 
 // TestL16_APauseIsNotTheTargetsFault: calls that time out because the leader did not run count against neither lease nor target.

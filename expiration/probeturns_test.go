@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/expiration"
-	"github.com/leasehold/leasehold/internal/testseed"
+	"github.com/leasehold/leasehold/internal/testonly/testseed"
 )
 
 var (

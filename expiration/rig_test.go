@@ -22,7 +22,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/testseed"
+	"github.com/leasehold/leasehold/internal/testonly/testseed"
 )
 
 // rig consists of a state, a log in front of it and a backend behind it. It uses the time of the synctest bubble.

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 // In these tests the tenant "loud/" does its worst, and the root namespace is the quiet tenant. Its mount "z/" sorts after all others.

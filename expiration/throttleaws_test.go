@@ -14,10 +14,10 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/aws/awstest"
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/simnet"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 // callsPerUser is what the deletion of a user with one key and one policy takes: four lists, and three deletions.

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 // TestS19_AbsurdCommands: no command, however absurd, panics, breaks an invariant, or leads to a state that cannot be restored

@@ -10,7 +10,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 // TestS22_DamagedSnapshotsAreRefused: a damaged snapshot is refused, wherever the damage is, and the present state does not

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 // TestS17_ADeepAndWideTree: one entry ends a tree that is a thousand tokens deep and has a hundred thousand descendants, and

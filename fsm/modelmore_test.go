@@ -5,7 +5,7 @@ package fsm_test
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/testseed"
+	"github.com/leasehold/leasehold/internal/testonly/testseed"
 )
 
 // TestModelWithMoreLists goes on where TestModel ends, up to 10,000 lists, which takes a minute. Each LEASEHOLD_SEED has its own lists.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 // TestAuditDevicesAgainstAModel: devices are enabled and disabled at random, also over snapshots, and compared with a plain map.

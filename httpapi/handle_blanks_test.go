@@ -8,8 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/leasehold/leasehold/internal/cert/certtest"
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
 )
 
 // The tests in backend/all go through every restriction of the engines.

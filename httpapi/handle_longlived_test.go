@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/aws"
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/aws"
 	"github.com/leasehold/leasehold/backend/engine/aws/awstest"
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 

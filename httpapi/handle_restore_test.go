@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster/snapshot"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
 // configured returns the handler of another server of the rig's node, with the settings that edit makes.

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/cluster/snapshot"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/snapshot"
 	"github.com/leasehold/leasehold/lessor/barrier"
 )
 

@@ -17,8 +17,8 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/awake"
-	"github.com/leasehold/leasehold/internal/awake/awaketest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/awaketest"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 

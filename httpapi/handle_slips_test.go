@@ -12,9 +12,9 @@ import (
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/internal/cert/certtest"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/kv"
 	"github.com/leasehold/leasehold/backend/engine/lock"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 

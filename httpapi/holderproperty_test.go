@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/testseed"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testseed"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
 	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/charset"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/lessor"
 )
 

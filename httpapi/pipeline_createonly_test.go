@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/lock"
 	"github.com/leasehold/leasehold/backend/engine/rabbitmq"
 	"github.com/leasehold/leasehold/backend/engine/webhook"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 // A wayIn is how a request reaches the cluster.

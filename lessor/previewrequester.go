@@ -6,7 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/lease/spelling"
+	"github.com/leasehold/leasehold/internal/spelling"
 )
 
 // previewRequester adds to a preview what must be known before "no leases" is taken as proof that a requester has no access left: whether

@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/awsconfig"
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // nodeAudit gives the cluster access to the audit log. The cluster is opened first, so each method checks that the node is open.

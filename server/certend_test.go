@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/cert/certtest"
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // Other issuers sign certificates that outlast their CA.

@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/textfile"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // certificates are the node's certificates for the API and for other nodes. A nil store means no TLS.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/cert/certtest"
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 func TestACertificateWithoutTheHostOfAPIAddrCausesAWarning(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/cert/certtest"
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // Whatever does not fit the node is refused by both ports, and the log says what is in use.

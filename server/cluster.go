@@ -10,9 +10,9 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/disk"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // clusterConfig translates the settings for the cluster, and reads the gossip keys.

@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // TestOnlyATimeoutThatDiffersIsFixed: a file that spells out the defaults must not make a failover slower.

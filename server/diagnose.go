@@ -8,9 +8,9 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/accessapi"
-	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/internal/keysource"
+	"github.com/leasehold/leasehold/server/config"
+	"github.com/leasehold/leasehold/server/diagnose"
 )
 
 // Diagnose implements clusterapi.Inspector.

@@ -7,9 +7,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // CheckFiles opens the files that a start needs, as a start would, and returns the faults that would prevent it: a missing or unreadable

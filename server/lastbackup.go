@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/sleep"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // originInterval is how often a node checks whether a restore has changed the cluster's ID.

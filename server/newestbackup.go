@@ -12,12 +12,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/backup"
+	"github.com/leasehold/leasehold/backup/bucket"
+	"github.com/leasehold/leasehold/cluster/snapshot"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/backup"
-	"github.com/leasehold/leasehold/internal/backup/bucket"
 	"github.com/leasehold/leasehold/internal/keysource"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
 var errNoBackup = errors.New("there is no backup of this cluster")

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/backup"
+	"github.com/leasehold/leasehold/cluster/snapshot"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/backup"
 	"github.com/leasehold/leasehold/internal/keysource"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/snapshot"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 

@@ -20,21 +20,21 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backup/upload"
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/snapshot"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/audit"
-	"github.com/leasehold/leasehold/internal/backup/upload"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/snapshot"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/core"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // mutexFraction says that the mutex profile samples one in this many contentions. The rate is low, to limit the cost.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/disk"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/sleep"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // drillInterval is the shortest pause between two checks whether the cluster has become a drill.

@@ -8,11 +8,11 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/leasehold/leasehold/backup/upload"
+	"github.com/leasehold/leasehold/cluster/snapshot"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/backup/upload"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/snapshot"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // openSchedule prepares the snapshot schedule, or returns nil if none is set. It runs before the cluster is opened, so

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/backoff"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/sleep"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 const (

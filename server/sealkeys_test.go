@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // Its key is random, so it would remove the copies of all others from the file.

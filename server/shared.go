@@ -1,9 +1,9 @@
 package server
 
 import (
-	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/server/config"
+	"github.com/leasehold/leasehold/server/diagnose"
 )
 
 // effectiveConfig returns the settings that the node started with, with those of the seal key replaced by the last ones reloaded.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/disk"
+	"github.com/leasehold/leasehold/cluster/snapshot"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/snapshot"
+	"github.com/leasehold/leasehold/server/config"
+	"github.com/leasehold/leasehold/server/diagnose"
 )
 
 // checkStart finds out whether the running node could be restarted. It reads the settings and files as a start would, and compares them

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/cert/certtest"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // apiPort is the TLS of a node's API, on a simulated network.

@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/textfile"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // maxTokenFile limits a file that holds a token, in bytes.

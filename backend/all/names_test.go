@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/all"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // mayNameEngines are the engines themselves, the server's clients and the tests' tools.

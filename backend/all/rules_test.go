@@ -16,9 +16,9 @@ import (
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // writablePaths are the paths that store the parameters of a write and return them, each with the required parameters.

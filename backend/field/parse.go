@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/charset"
 	"github.com/leasehold/leasehold/internal/duration"
-	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 // MaxDuration is the longest duration. A larger number of seconds or days is read as this duration, so that a limit applies to it and no

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/charset"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
 )
 
 var pemFields = field.NewTable(field.Trimmed("ca", "Certificates.").TakingPEM(), field.Field{Name: "keys", Kind: field.Texts, PEM: true})

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/lease/spelling"
+	"github.com/leasehold/leasehold/internal/spelling"
 )
 
 // These limit what a message repeats of a request, so that nobody can make a response large, which wrapping would store.

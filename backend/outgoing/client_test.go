@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/outgoing"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 // The operator's own host may resolve to this machine. A host that the service names, or that a name server resolves wrongly,

@@ -15,7 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/outgoing"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // proxyRig is a service, and a proxy that leads every tunnel to it, on a simulated network. The service's certificate is for

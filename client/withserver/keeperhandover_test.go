@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/internal/testseed"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testseed"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 // pool stands for a program that gets its credentials from a Handover, and uses each until the overlap has passed.

@@ -14,10 +14,10 @@ import (
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/feature"
-	"github.com/leasehold/leasehold/internal/porttest"
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/porttest"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 // Patience is how long the Wait functions wait before they fail the test. It only ends a test that hangs.

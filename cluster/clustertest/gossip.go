@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/leasehold/leasehold/cluster/gossip"
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 // Gossip returns a Config.GossipNetwork for a host of a simulated network. Gossip addresses must have an IP address, not a name.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // Only the dialer knows the name, and the first of its addresses refuses the connection.

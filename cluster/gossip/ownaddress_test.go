@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // routed is a machine that reaches all others from 10.0.0.1. It opens no socket.

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 type nodeData struct {

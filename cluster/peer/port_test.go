@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 // newData is the data of a node that belongs to no cluster yet.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/audit"
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
 )
 
 func auditVerifyCommand() *cobra.Command {

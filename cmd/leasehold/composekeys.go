@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/composekeys"
+	"github.com/leasehold/leasehold/cmd/leasehold/composekeys"
 )
 
 // composeKeysVariable names a clone of the repository. If it is set, the program creates the keys for the clone's docker-compose.yml

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
 )
 
 func TestPlanNamesPEMOfWhichAPartWouldBeLost(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // exitRemoved is the exit code of a node that was removed from its cluster. The systemd unit does not start it again.

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/server/config"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

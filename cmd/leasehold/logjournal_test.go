@@ -12,7 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 func TestEachLevelHasItsPriorityInTheJournal(t *testing.T) {

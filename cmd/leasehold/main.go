@@ -32,9 +32,9 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/clustercmd"
 	"github.com/leasehold/leasehold/cmd/leasehold/importer"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/server"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }

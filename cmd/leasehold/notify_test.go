@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/server/config"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

@@ -19,9 +19,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/scripts/loadgen/command"
 	"github.com/leasehold/leasehold/scripts/loadgen/workload"
+	"github.com/leasehold/leasehold/server/config"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

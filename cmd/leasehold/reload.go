@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/server"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // reloader handles SIGHUP: it reads the log level again, and has the node read its files and the settings of its seal key.

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/server"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 func serverCommand() *cobra.Command {

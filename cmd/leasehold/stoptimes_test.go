@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // TestUnit does this for systemd.

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/porttest"
+	"github.com/leasehold/leasehold/internal/testonly/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

@@ -2,9 +2,9 @@ package clusterapi
 
 import (
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/cluster/snapshot"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/param"
-	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
 var restoreFields = field.NewTable(

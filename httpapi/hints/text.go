@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/lease/spelling"
+	"github.com/leasehold/leasehold/internal/spelling"
 )
 
 // MaxLength is the length at which a hint is cut, in bytes. Proxies have little room for the headers of a response.

@@ -14,9 +14,9 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/describe"
+	"github.com/leasehold/leasehold/httpapi/leasetable"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/leasetable"
 	"github.com/leasehold/leasehold/internal/pace"
 	"github.com/leasehold/leasehold/lessor"
 )

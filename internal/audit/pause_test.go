@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/audit"
-	"github.com/leasehold/leasehold/internal/awake/awaketest"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/testonly/awaketest"
 )
 
 // lateCollector is a dialer and its connection. The first call of one kind times out, just after the caller's wait for the device.

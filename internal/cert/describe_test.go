@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
 )
 
 func TestADroppedNameIsRememberedUntilItIsBack(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 // Pings tell a slow server from a lost connection. The request has the header with which net/http may repeat one (S25).

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/testseed"
+	"github.com/leasehold/leasehold/internal/testonly/testseed"
 )
 
 // TestRandomUseEndsAndLeavesNothingBehind is internal, because it checks that the limit remembers no account. A request that was never

@@ -13,10 +13,10 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/keysource"
-	"github.com/leasehold/leasehold/internal/keysource/sourcetest"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/sourcetest"
 )
 
 func must[T any](value T, err error) T {

@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/cert/certtest"
-	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/keysource"
-	"github.com/leasehold/leasehold/internal/keysource/sourcetest"
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/sourcetest"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 func TestMain(m *testing.M) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/keysource"
-	"github.com/leasehold/leasehold/internal/keysource/sourcetest"
+	"github.com/leasehold/leasehold/internal/testonly/sourcetest"
 )
 
 func TestCheckStartUsesOnlyWhatAStartWouldFind(t *testing.T) {

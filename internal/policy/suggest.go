@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/lease/spelling"
+	"github.com/leasehold/leasehold/internal/spelling"
 )
 
 // didYouMean returns ` (did you mean "x"?)` for the known word nearest to got, "" if none is close.

@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/internal/simnet"
 	"github.com/leasehold/leasehold/internal/telemetry"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 // The collector has a private CA and wants a client certificate, both of which the standard variables name.

@@ -9,7 +9,7 @@ package textfile
 import (
 	"fmt"
 
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
 	"github.com/leasehold/leasehold/internal/textfile/rawfile"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/awake"
-	"github.com/leasehold/leasehold/internal/awake/awaketest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/awaketest"
 )
 
 // timesOutOnce returns work whose first run fails after ten seconds.

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/porttest"
+	"github.com/leasehold/leasehold/internal/testonly/porttest"
 )
 
 // ownerID is the user and the group that own the clones. Neither has to exist.

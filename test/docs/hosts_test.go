@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/keysource/sourcetest"
+	"github.com/leasehold/leasehold/internal/testonly/sourcetest"
 )
 
 // TestTheProceduresOnHosts follows the manual on hosts with systemd, sshd and the built packages, from the last release's deployment to

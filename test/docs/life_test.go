@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/testseed"
+	"github.com/leasehold/leasehold/internal/testonly/testseed"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/backup/bucket/buckettest"
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/internal/backup/bucket/buckettest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/leasehold/leasehold/internal/backup/bucket/buckettest"
-	"github.com/leasehold/leasehold/internal/keysource/sourcetest"
+	"github.com/leasehold/leasehold/backup/bucket/buckettest"
+	"github.com/leasehold/leasehold/internal/testonly/sourcetest"
 )
 
 // offsite is what outlives a site: the bucket, the key source, and the operator's safe.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
-	"github.com/leasehold/leasehold/internal/porttest"
+	"github.com/leasehold/leasehold/internal/testonly/porttest"
 )
 
 // TestSingleSignOnGuide follows the page with a provider on this machine, and curl as the browser.

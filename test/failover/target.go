@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
 	"github.com/leasehold/leasehold/test/failover/history"
 )
 

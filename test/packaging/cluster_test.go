@@ -16,7 +16,7 @@ import (
 
 	vault "github.com/hashicorp/vault/api"
 
-	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
 	"github.com/leasehold/leasehold/test/failover/faults"
 	"github.com/leasehold/leasehold/test/harness"
 )

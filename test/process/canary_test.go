@@ -21,7 +21,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
 )
 
 // keyPair creates a self-signed certificate and its key, both in PEM.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/cluster/snapshot"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
 // A backup of level 1 has no manifest. Its sealed checksums must protect it just as well.

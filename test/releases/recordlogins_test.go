@@ -16,7 +16,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
-	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
 )
 
 // clientNetworks has the address of the recorder, and that of the tests' client on their simulated network.

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/porttest"
+	"github.com/leasehold/leasehold/internal/testonly/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/aws/awstest"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/backend/engine/rabbitmq/rabbittest"
-	"github.com/leasehold/leasehold/internal/porttest"
+	"github.com/leasehold/leasehold/internal/testonly/porttest"
 )
 
 // targets are the servers on loopback at which the release creates credentials. Those that it has no engine for are nil.

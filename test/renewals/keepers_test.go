@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 // gap is a time in which a Keeper has no valid credential.

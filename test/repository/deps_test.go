@@ -46,54 +46,48 @@ func packages(t *testing.T) []listed {
 // allowedImports lists the packages of the module that each package may import. An entry also covers the packages below it that
 // have no entry of their own. A package without an entry may import nothing of the module.
 var allowedImports = map[string][]string{
-	"internal/audit":         {"internal/dial", "internal/awake"},
-	"internal/awake":         {},
-	"internal/awsconfig":     {"internal/dial"},
-	"internal/backoff":       {},
-	"internal/burst":         {},
-	"internal/backup":        {"internal/seal", "client"},
-	"internal/backup/bucket": {"internal/backup", "internal/awsconfig", "internal/dial"},
-	"internal/backup/upload": {"internal/backup", "internal/snapshot", "internal/seal", "internal/lease", "internal/dial", "fsm"},
-	"internal/keysource":     {"internal/seal", "internal/awsconfig", "internal/dial", "internal/textfile"},
-	"internal/keystore":      {"internal/keysource", "internal/seal", "internal/lease", "internal/dial", "internal/textfile"},
-	"internal/cert":          {"internal/textfile"},
-	"internal/cert/certtest": {"internal/cert"},
-	"internal/composekeys":   {"internal/cert", "internal/textfile"},
-	"internal/config": {
-		"internal/cert", "internal/lease/charset", "internal/telemetry", "internal/textfile", "backend/tokenparams", "httpapi",
-		"lessor", "internal/keysource", "internal/backup/bucket", "internal/awsconfig", "backend/outgoing", "internal/lease/spelling",
-	},
-	"internal/dial":           {},
-	"internal/dial/dialtest":  {"internal/dial", "internal/simnet"},
-	"internal/durable":        {},
-	"internal/duration":       {},
-	"internal/fair":           {},
-	"internal/feature":        {},
-	"internal/health":         {},
-	"internal/lazy":           {},
-	"internal/lease":          {},
-	"internal/lease/charset":  {},
-	"internal/lease/spelling": {},
-	"internal/pace":           {},
-	"internal/policy":         {"internal/lease", "internal/lease/spelling"},
-	"internal/porttest":       {},
-	"internal/diagnose":       {"client", "internal/health"},
-	"internal/seal":           {"internal/textfile"},
-	"internal/simnet":         {},
-	"internal/sleep":          {},
-	"internal/mountname":      {},
-	"internal/leasetable":     {"client"},
-	"internal/suggest":        {},
-	"internal/snapshot":       {"internal/lease", "internal/seal", "fsm", "internal/awake"},
-	"internal/telemetry":      {"internal/dial"},
-	"internal/testseed":       {},
-	"internal/testsize":       {},
-	"internal/textfile":       {"internal/lease/charset"},
+	"internal/attended":  {},
+	"internal/audit":     {"internal/dial", "internal/awake"},
+	"internal/awake":     {},
+	"internal/awsconfig": {"internal/dial"},
+	"internal/backoff":   {},
+	"internal/burst":     {},
+	"internal/cert":      {"internal/textfile"},
+	"internal/charset":   {},
+	"internal/dbclient":  {"internal/dial"},
+	"internal/dial":      {},
+	"internal/durable":   {},
+	"internal/duration":  {},
+	"internal/fair":      {},
+	"internal/feature":   {},
+	"internal/health":    {},
+	"internal/keysource": {"internal/seal", "internal/awsconfig", "internal/dial", "internal/textfile"},
+	"internal/keystore":  {"internal/keysource", "internal/seal", "internal/lease", "internal/dial", "internal/textfile"},
+	"internal/lazy":      {},
+	"internal/lease":     {},
+	"internal/mountname": {},
+	"internal/pace":      {},
+	"internal/policy":    {"internal/lease", "internal/spelling"},
+	"internal/seal":      {"internal/textfile"},
+	"internal/sleep":     {},
+	"internal/spelling":  {},
+	"internal/suggest":   {},
+	"internal/telemetry": {"internal/dial"},
+	"internal/textfile":  {"internal/charset"},
+
+	"internal/testonly/awaketest":  {"internal/awake"},
+	"internal/testonly/certtest":   {"internal/cert"},
+	"internal/testonly/dialtest":   {"internal/dial", "internal/testonly/simnet"},
+	"internal/testonly/porttest":   {},
+	"internal/testonly/simnet":     {},
+	"internal/testonly/sourcetest": {"internal/keysource", "internal/seal", "internal/dial", "internal/awsconfig"},
+	"internal/testonly/testseed":   {},
+	"internal/testonly/testsize":   {},
 
 	"client": {"internal/attended", "internal/textfile/rawfile"},
 
 	"scripts/loadgen": {
-		"client", "internal/cert/certtest",
+		"client", "internal/testonly/certtest",
 		"backend/engine/aws/awstest", "backend/engine/database/dbtest", "backend/engine/rabbitmq/rabbittest",
 	},
 
@@ -109,14 +103,14 @@ var allowedImports = map[string][]string{
 	},
 
 	"backend": {
-		"internal/lease", "backend", "internal/seal", "internal/lease/charset", "internal/lease/spelling", "internal/dial",
+		"internal/lease", "backend", "internal/seal", "internal/charset", "internal/spelling", "internal/dial",
 		"internal/awake", "internal/awsconfig", "internal/dbclient",
 	},
 	"backend/backendtest": {
-		"internal/lease", "backend", "internal/seal", "internal/dial", "internal/simnet", "internal/testseed",
+		"internal/lease", "backend", "internal/seal", "internal/dial", "internal/testonly",
 	},
 
-	"backend/engine/database/dbtest": {"backend", "internal/lease", "internal/dial", "internal/cert/certtest"},
+	"backend/engine/database/dbtest": {"backend", "internal/lease", "internal/dial", "internal/testonly/certtest"},
 
 	// The contract of the database engine and its dialects do not import the engine.
 	"backend/engine/database/dialect":  {"backend/field", "internal/dial"},
@@ -130,7 +124,7 @@ var allowedImports = map[string][]string{
 
 	"lessor": {
 		"internal/lease", "internal/seal", "fsm", "backend", "internal/telemetry", "lessor/replica", "lessor/keylock",
-		"lessor/revocation", "lessor/barrier", "lessor/engines", "lessor/quotas", "internal/lease/spelling",
+		"lessor/revocation", "lessor/barrier", "lessor/engines", "lessor/quotas", "internal/spelling",
 	},
 	"lessor/barrier": {"internal/lease", "internal/seal", "fsm", "backend", "lessor/replica"},
 	"lessor/core": {
@@ -165,51 +159,62 @@ var allowedImports = map[string][]string{
 	},
 
 	"cluster": {
-		"internal/lease", "internal/seal", "fsm", "internal/cert", "internal/telemetry", "internal/health", "internal/snapshot",
+		"internal/lease", "internal/seal", "fsm", "internal/cert", "internal/telemetry", "internal/health",
 		"internal/textfile", "cluster", "internal/dial", "internal/awake",
 	},
-	"cluster/clustertest": {"internal/lease", "fsm", "cluster", "internal/simnet", "internal/dial", "internal/porttest"},
+	"cluster/clustertest": {"internal/lease", "fsm", "cluster", "internal/dial", "internal/testonly"},
 	"cluster/disk":        {"internal/lease", "internal/health", "cluster/hclogger"},
 	"cluster/gossip":      {"internal/lease", "internal/health", "cluster/peer", "cluster/hclogger", "internal/dial"},
 	"cluster/hclogger":    {},
 	"cluster/members":     {"internal/lease"},
 	"cluster/peer":        {"internal/lease", "internal/cert", "cluster/socket", "internal/dial"},
 	"cluster/silence":     {},
+	"cluster/snapshot":    {"internal/lease", "internal/seal", "fsm", "internal/awake"},
 	"cluster/socket":      {},
 	"cluster/transport":   {"cluster/peer"},
 
+	"backup":        {"internal/seal", "client"},
+	"backup/bucket": {"backup", "internal/awsconfig", "internal/dial"},
+	"backup/upload": {"backup", "cluster/snapshot", "internal/seal", "internal/lease", "internal/dial", "fsm"},
+
 	"httpapi": {
-		"internal/lease", "internal/lease/charset", "internal/seal", "internal/audit", "client", "fsm", "backend", "internal/policy",
+		"internal/lease", "internal/charset", "internal/seal", "internal/audit", "client", "fsm", "backend", "internal/policy",
 		"lessor", "internal/telemetry", "internal/health", "httpapi", "internal/dial", "internal/awake",
 	},
-	"httpapi/clusterapi": handlerImports("internal/seal", "internal/audit", "internal/snapshot", "internal/telemetry", "cluster/members",
-		"internal/dial", "internal/backup"),
-	"httpapi/accessapi": handlerImports("internal/lease/charset"),
-	"httpapi/mountapi":  handlerImports(),
-	"httpapi/leaseapi":  handlerImports("internal/leasetable"),
-	"httpapi/route":     {"internal/lease", "internal/policy", "client", "fsm", "backend", "lessor", "httpapi/apidoc"},
-	"httpapi/param":     {"internal/lease", "backend/field", "httpapi/route"},
-	"httpapi/hints":     {"internal/lease", "backend", "httpapi/route"},
-	"httpapi/describe":  {"internal/lease", "client", "fsm", "backend", "lessor"},
-	"httpapi/apidoc":    {"internal/lease", "client", "backend"},
-	"httpapi/cork":      {},
-	"httpapi/multiplex": {},
+	"httpapi/clusterapi": handlerImports("internal/seal", "internal/audit", "cluster/snapshot", "internal/telemetry", "cluster/members",
+		"internal/dial", "backup"),
+	"httpapi/accessapi":  handlerImports("internal/charset"),
+	"httpapi/mountapi":   handlerImports(),
+	"httpapi/leaseapi":   handlerImports("httpapi/leasetable"),
+	"httpapi/route":      {"internal/lease", "internal/policy", "client", "fsm", "backend", "lessor", "httpapi/apidoc"},
+	"httpapi/param":      {"internal/lease", "backend/field", "httpapi/route"},
+	"httpapi/hints":      {"internal/lease", "internal/spelling", "backend", "httpapi/route"},
+	"httpapi/describe":   {"internal/lease", "client", "fsm", "backend", "lessor"},
+	"httpapi/apidoc":     {"internal/lease", "client", "backend"},
+	"httpapi/leasetable": {"client"},
+	"httpapi/cork":       {},
+	"httpapi/multiplex":  {},
 
-	"server":                      {"internal", "client", "fsm", "backend", "lessor", "expiration", "cluster", "httpapi"},
+	"server": {"internal", "client", "fsm", "backend", "lessor", "expiration", "cluster", "backup", "httpapi", "server"},
+	"server/config": {
+		"internal/cert", "internal/charset", "internal/telemetry", "internal/textfile", "backend/tokenparams", "httpapi",
+		"lessor", "internal/keysource", "backup/bucket", "internal/awsconfig", "backend/outgoing", "internal/spelling",
+	},
+	"server/diagnose": {"client", "internal/health"},
+
+	"cmd/leasehold/composekeys":   {"internal/cert", "internal/textfile"},
 	"cmd/leasehold":               {"client", "backend", "cluster", "httpapi", "internal", "server", "cmd/leasehold"},
 	"cmd/leasehold/cli":           {"cmd/leasehold/cli", "cmd/leasehold/importer"},
 	"cmd/leasehold/cli/admincmd":  commandImports("cmd/leasehold/cli/revocation"),
-	"internal/attended":           {},
-	"internal/dbclient":           {"internal/dial"},
 	"cmd/leasehold/cli/importcmd": commandImports("cmd/leasehold/importer"),
-	"cmd/leasehold/cli/kit": {"client", "internal/lease", "internal/lease/charset", "internal/lease/spelling", "internal/textfile",
+	"cmd/leasehold/cli/kit": {"client", "internal/lease", "internal/charset", "internal/spelling", "internal/textfile",
 		"cmd/leasehold/cli/terminal"},
 	"cmd/leasehold/cli/kvcmd": commandImports(),
-	"cmd/leasehold/cli/leasecmd": commandImports("cmd/leasehold/cli/revocation", "internal/lease", "internal/lease/spelling",
-		"internal/leasetable"),
+	"cmd/leasehold/cli/leasecmd": commandImports("cmd/leasehold/cli/revocation", "internal/lease", "internal/spelling",
+		"httpapi/leasetable"),
 	"cmd/leasehold/cli/login": commandImports(),
-	"cmd/leasehold/cli/operatorcmd": commandImports("cmd/leasehold/cli/revocation", "internal/seal", "internal/backup",
-		"internal/keysource", "internal/keystore", "internal/dial", "internal/diagnose"),
+	"cmd/leasehold/cli/operatorcmd": commandImports("cmd/leasehold/cli/revocation", "internal/seal", "backup",
+		"internal/keysource", "internal/keystore", "internal/dial", "server/diagnose"),
 	"cmd/leasehold/cli/pathcmd":    commandImports(),
 	"cmd/leasehold/cli/revocation": commandImports(),
 	"cmd/leasehold/cli/runcmd": commandImports("cmd/leasehold/cli/login", "cmd/leasehold/cli/supervise", "internal/dbclient",
@@ -224,7 +229,7 @@ var allowedImports = map[string][]string{
 
 	"examples": {"client"},
 	"scripts":  {},
-	"test":     {"client", "fsm", "backend", "lessor", "expiration", "cluster", "httpapi", "server", "internal", "test"},
+	"test":     {"client", "fsm", "backend", "lessor", "expiration", "cluster", "backup", "httpapi", "server", "internal", "test"},
 }
 
 var sqlDialectImports = []string{"backend/engine/database/dialect", "backend/engine/database/sqldb", "backend/engine/database/statement",
@@ -238,7 +243,7 @@ var importedByAll = []string{
 
 // commandImports returns what every group of commands may import, and more. No group imports another.
 func commandImports(more ...string) []string {
-	return append(more, "client", "internal/lease/charset", "internal/textfile", "cmd/leasehold/cli/kit")
+	return append(more, "client", "internal/charset", "internal/textfile", "cmd/leasehold/cli/kit")
 }
 
 // handlerImports returns what a package of HTTP handlers may import: neither the pipeline, nor other handlers.
@@ -280,6 +285,17 @@ func TestImportsPointDownwards(t *testing.T) {
 			}
 			if !slices.ContainsFunc(allowed, func(a string) bool { return covers(a, dep) }) {
 				t.Errorf("%s imports %s, which its rule does not allow (%v)", pkg, dep, allowed)
+			}
+		}
+	}
+}
+
+// TestInternalHoldsOnlyFoundations: no rule may let a package of internal import one outside it. Its tests may.
+func TestInternalHoldsOnlyFoundations(t *testing.T) {
+	for name, allowed := range allowedImports {
+		for _, dep := range allowed {
+			if covers("internal", name) && !covers("internal", dep) {
+				t.Errorf("%s may import %s: move it out of internal", name, dep)
 			}
 		}
 	}
@@ -340,10 +356,10 @@ var restricted = []struct {
 	{"go.etcd.io/bbolt", []string{"cluster"}},
 	{"github.com/labstack/echo", []string{"httpapi"}},
 	{"github.com/go-json-experiment/json", []string{"httpapi/jsoncodec", "backend/engine/kv"}},
-	{"github.com/klauspost/compress", []string{"internal/snapshot"}},
+	{"github.com/klauspost/compress", []string{"cluster/snapshot"}},
 	{"github.com/tidwall/btree", []string{"fsm/ordered", "fsm/prefixtree"}},
 	{"google.golang.org/protobuf", []string{"fsm"}},
-	{"github.com/hashicorp/hcl", []string{"internal/policy", "internal/config", "cmd/leasehold"}},
+	{"github.com/hashicorp/hcl", []string{"internal/policy", "server/config", "cmd/leasehold"}},
 	{"github.com/spf13/cobra", []string{"cmd/leasehold"}},
 	{"golang.org/x/term", []string{"cmd/leasehold/cli/terminal"}},
 	{"github.com/gofrs/flock", []string{"cmd/leasehold/cli/credfile"}},
@@ -352,8 +368,8 @@ var restricted = []struct {
 	{"github.com/KimMachineGun/automemlimit", []string{"cmd/leasehold"}},
 	{"github.com/go-jose/go-jose", []string{"backend/auth/jwt", "backend/auth/kubernetes"}},
 	{"github.com/ryanuber/go-glob", []string{"backend/auth/jwt", "backend/engine/database", "lessor/tokens", "cmd/leasehold/importer"}},
-	{"github.com/hbollon/go-edlib", []string{"internal/lease/spelling"}},
-	{"github.com/dustin/go-humanize", []string{"internal/config", "cmd/leasehold/cli/kit"}},
+	{"github.com/hbollon/go-edlib", []string{"internal/spelling"}},
+	{"github.com/dustin/go-humanize", []string{"server/config", "cmd/leasehold/cli/kit"}},
 	{"github.com/robfig/cron", []string{"backend/rotation"}},
 	{"filippo.io/edwards25519", []string{"backend/engine/database/mysql"}},
 	{"github.com/hashicorp/golang-lru", []string{"backend/engine/database/dialect"}},
@@ -362,15 +378,15 @@ var restricted = []struct {
 	}},
 	{"github.com/go-sql-driver/mysql", []string{"backend/engine/database/mysql", "backend/engine/database/dbtest"}},
 	{"github.com/redis/go-redis", []string{"backend/engine/database/redis", "backend/engine/database/dbtest"}},
-	{"github.com/aws", []string{"backend/engine/aws", "internal/awsconfig", "internal/keysource", "internal/backup/bucket"}},
-	{"filippo.io/age", []string{"internal/keysource", "internal/backup"}},
-	{"github.com/johannesboyne/gofakes3", []string{"internal/backup/bucket/buckettest"}},
+	{"github.com/aws", []string{"backend/engine/aws", "internal/awsconfig", "internal/keysource", "backup/bucket"}},
+	{"filippo.io/age", []string{"internal/keysource", "backup"}},
+	{"github.com/johannesboyne/gofakes3", []string{"backup/bucket/buckettest"}},
 	{"github.com/rabbitmq", []string{"backend/engine/rabbitmq/rabbittest", "examples/rabbitmq-go"}},
 	{"github.com/hashicorp/go-metrics", []string{"internal/telemetry"}},
 	{"github.com/armon/go-metrics", nil},
 	{"go.opentelemetry.io", []string{"internal/telemetry"}},
 	{"github.com/prometheus",
-		[]string{"internal/telemetry", "internal/snapshot", "lessor", "expiration", "cluster", "httpapi", "server"}},
+		[]string{"internal/telemetry", "lessor", "expiration", "cluster", "httpapi", "server"}},
 	{"github.com/coreos/go-systemd", []string{"cmd/leasehold"}},
 }
 
@@ -390,7 +406,7 @@ func TestLibrariesStayWhereTheyBelong(t *testing.T) {
 // standardOnly are the packages that may import nothing but the standard library.
 var standardOnly = []string{
 	"internal/lease", "client", "internal/seal", "internal/audit", "internal/duration", "internal/textfile/rawfile",
-	"internal/textfile", "internal/dial", "internal/simnet", "internal/backoff", "internal/feature", "internal/sleep",
+	"internal/textfile", "internal/dial", "internal/testonly/simnet", "internal/backoff", "internal/feature", "internal/sleep",
 }
 
 // pure packages, and those below them, may not use a clock, random numbers, the network, the disk or a logger.

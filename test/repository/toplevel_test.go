@@ -13,7 +13,7 @@ import (
 var topLevel = strings.Fields(`
 	.ci .dockerignore .github .gitignore CHANGELOG.md CONTRIBUTING.md Dockerfile LICENSE Makefile README.md SECURITY.md
 	doc.go docker-compose.yml go.mod go.sum
-	backend client cluster cmd docs examples expiration fsm httpapi internal lessor packaging scripts server test`)
+	backend backup client cluster cmd docs examples expiration fsm httpapi internal lessor packaging scripts server test`)
 
 // A mistyped command can leave files in the root directory, where the next commit picks them up.
 func TestNothingStrayIsCommittedAtTheTopLevel(t *testing.T) {

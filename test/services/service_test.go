@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/porttest"
 	"github.com/leasehold/leasehold/internal/sleep"
+	"github.com/leasehold/leasehold/internal/testonly/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

@@ -20,14 +20,14 @@ import (
 	clusterdisk "github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/simnet"
 	"github.com/leasehold/leasehold/internal/telemetry"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/server"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 const (

@@ -26,8 +26,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/testseed"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testseed"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 	"github.com/leasehold/leasehold/test/lockcheck"
 )
 

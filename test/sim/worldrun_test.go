@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/leasehold/leasehold/internal/testseed"
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testseed"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 )
 
 const (

@@ -18,16 +18,16 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/leasehold/leasehold/backup/bucket/buckettest"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/backup/bucket/buckettest"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/keysource"
-	"github.com/leasehold/leasehold/internal/keysource/sourcetest"
 	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/sourcetest"
 	"github.com/leasehold/leasehold/server"
+	"github.com/leasehold/leasehold/server/config"
 	"github.com/leasehold/leasehold/test/sim/judge"
 )
 

@@ -12,10 +12,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/backup"
+	"github.com/leasehold/leasehold/backup/bucket"
 	api "github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cluster/members"
-	"github.com/leasehold/leasehold/internal/backup"
-	"github.com/leasehold/leasehold/internal/backup/bucket"
 	"github.com/leasehold/leasehold/internal/keysource"
 	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/seal"

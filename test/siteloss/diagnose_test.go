@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/backup/bucket/buckettest"
+	"github.com/leasehold/leasehold/backup/bucket/buckettest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

@@ -20,12 +20,12 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/leasehold/leasehold/backup/bucket/buckettest"
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/internal/backup/bucket/buckettest"
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/cert/certtest"
-	"github.com/leasehold/leasehold/internal/keysource/sourcetest"
-	"github.com/leasehold/leasehold/internal/porttest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/porttest"
+	"github.com/leasehold/leasehold/internal/testonly/sourcetest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

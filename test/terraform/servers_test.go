@@ -10,7 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
-	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

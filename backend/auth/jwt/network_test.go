@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/backend/auth/jwt"
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // configure writes the config of a new mount, which fetches the keys, and returns the error.

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/backend/auth/jwt"
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 	"github.com/leasehold/leasehold/backend/backendtest"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 type params = map[string]any

@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/backend/auth/kubernetes"
 	"github.com/leasehold/leasehold/backend/auth/kubernetes/kubetest"
 	"github.com/leasehold/leasehold/backend/backendtest"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 type params = map[string]any

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/backend/auth/kubernetes"
 	"github.com/leasehold/leasehold/backend/auth/kubernetes/kubetest"
 	"github.com/leasehold/leasehold/backend/backendtest"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // tenantRig is a mount in a namespace, at nodes that run in the cluster of its API server.

@@ -20,9 +20,9 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/aws"
 	"github.com/leasehold/leasehold/backend/engine/aws/awstest"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 const (

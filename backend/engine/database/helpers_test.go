@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/engine/database"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // servers are shared by the tests of the package, and started by the first test that needs them. Tests that stop a server start

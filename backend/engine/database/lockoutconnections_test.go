@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 func (m *mount) lockOut(logins ...*login) (int, error) {

@@ -11,9 +11,9 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/cert/certtest"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 const tenantURL = "postgresql://{{username}}:{{password}}@db.example.com/app"

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/mysql"
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // sessionAt logs in at a replica, as soon as that knows the login.

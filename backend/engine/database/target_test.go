@@ -18,8 +18,8 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // abandon cancels a call as soon as it hangs at the proxy, and returns its error.

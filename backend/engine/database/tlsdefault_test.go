@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // remote is a mount whose servers have the name in their certificates, and so count as other machines.

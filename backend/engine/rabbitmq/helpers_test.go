@@ -13,9 +13,9 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/rabbitmq"
 	"github.com/leasehold/leasehold/backend/engine/rabbitmq/rabbittest"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 type params = map[string]any

@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 func TestAHangingBrokerEndsTheCheckOfAConnection(t *testing.T) {

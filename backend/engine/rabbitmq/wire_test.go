@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 func TestABrokerWithAnUnknownCertificateGetsNoPassword(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/webhook"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/fair"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // Large responses take turns, in which neither small ones nor those of another tenant wait (T24, malicious targets).

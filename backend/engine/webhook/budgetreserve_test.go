@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/engine/webhook"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/fair"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // One tenant has several accounts, and each takes its half of what is left of the reserve.

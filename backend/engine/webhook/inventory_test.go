@@ -14,8 +14,8 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/webhook"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 func (m *mount) inventory() (items []backend.Item, err error) {

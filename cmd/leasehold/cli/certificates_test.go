@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
-	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
 )
 
 // selfSigned makes a certificate for 127.0.0.1 that expires at end.

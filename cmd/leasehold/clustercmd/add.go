@@ -17,9 +17,9 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/textfile"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // newNode has the flags and the state of one run of "cluster add".

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // optionalBlocks are the blocks that cannot be configured from what the members report alone. The value is the reported setting that shows

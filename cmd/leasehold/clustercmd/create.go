@@ -18,10 +18,10 @@ import (
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/textfile"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // Cluster returns "leasehold cluster", which makes the files that nodes need before their first start. conn reaches the cluster's API,

@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // The time limits for asking the cluster for its members, and for reading the certificate of one. They are short, because the commands also

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/server"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // nodeFolder is a node's folder in the directory of "cluster create".

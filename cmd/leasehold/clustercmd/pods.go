@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/lazy"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // secretFolder is the name of the folder with the files of a Kubernetes secret, in the directory of "cluster create".

@@ -14,8 +14,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // reloadWait is how long "cluster renew" waits for the members to load a CA that was just added.

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // sharing says whether "cluster add" gives a new node a setting of the existing ones.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 // storedCert is a node's certificate in the directory of "cluster create". A node may have several copies.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/textfile"
+	"github.com/leasehold/leasehold/server/config"
 )
 
 const day = 24 * time.Hour

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
 )
 
 // certHeader is the header in which a proxy that terminates TLS passes on the client certificate. The nodes here use plain HTTP.

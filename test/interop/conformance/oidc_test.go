@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
-	"github.com/leasehold/leasehold/internal/porttest"
+	"github.com/leasehold/leasehold/internal/testonly/porttest"
 )
 
 // commandRedirect is the redirect address at which the commands of Vault and OpenBao listen.

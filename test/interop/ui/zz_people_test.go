@@ -19,7 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
-	"github.com/leasehold/leasehold/internal/porttest"
+	"github.com/leasehold/leasehold/internal/testonly/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/leasehold/leasehold/internal/backup/bucket/buckettest"
+	"github.com/leasehold/leasehold/backup/bucket/buckettest"
 	"github.com/leasehold/leasehold/internal/keysource"
-	"github.com/leasehold/leasehold/internal/keysource/sourcetest"
+	"github.com/leasehold/leasehold/internal/testonly/sourcetest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

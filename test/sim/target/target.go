@@ -11,7 +11,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 // Env is what a model needs of the simulation.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
 )
 
 // certify creates the server's self-signed certificate and its key. It writes them to the files "cert.pem" and "key.pem" in the server's

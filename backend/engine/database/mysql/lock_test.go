@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/mysql"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 const createUser = "CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'"

@@ -11,8 +11,8 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/redis"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 	"github.com/leasehold/leasehold/test/sim/target"
 	model "github.com/leasehold/leasehold/test/sim/target/redis"
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/redis"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 // A webhook can create users at the same server.

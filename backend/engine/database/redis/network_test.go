@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/backend/engine/database/redis"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 func TestT24_RepliesAreLimitedAndNeverQuoted(t *testing.T) {

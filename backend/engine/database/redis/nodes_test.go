@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/backend/engine/database/redis"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 func TestAUserLivesOnEveryNodeAsLongAsItsLease(t *testing.T) {

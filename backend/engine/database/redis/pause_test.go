@@ -7,8 +7,8 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/redis"
 	"github.com/leasehold/leasehold/internal/awake"
-	"github.com/leasehold/leasehold/internal/awake/awaketest"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/awaketest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 )
 
 func TestL16_APauseOpensNoBreakerOfANode(t *testing.T) {

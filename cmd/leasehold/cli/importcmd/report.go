@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/importer"
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
 )
 
 // importColors has the color of a table cell by its text: a status, a result, or whether the callers of a role can move.

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
 	"github.com/leasehold/leasehold/internal/suggest"
 )
 

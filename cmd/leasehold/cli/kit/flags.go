@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/internal/lazy"
-	"github.com/leasehold/leasehold/internal/lease/spelling"
+	"github.com/leasehold/leasehold/internal/spelling"
 )
 
 // LongFlags gives each long flag with one dash the two dashes that the parser needs. It reads the line as the parser

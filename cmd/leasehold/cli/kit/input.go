@@ -11,7 +11,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
 	"github.com/leasehold/leasehold/internal/textfile"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
 )
 
 func leaseBatchCommand(conn *kit.Connection, out *kit.Output, in *kit.Input) *cobra.Command {

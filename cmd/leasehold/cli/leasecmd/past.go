@@ -15,9 +15,9 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/lease/charset"
-	"github.com/leasehold/leasehold/internal/lease/spelling"
-	"github.com/leasehold/leasehold/internal/leasetable"
+	"github.com/leasehold/leasehold/httpapi/leasetable"
+	"github.com/leasehold/leasehold/internal/charset"
+	"github.com/leasehold/leasehold/internal/spelling"
 )
 
 // These are the statuses of the leases that only the history still knows.

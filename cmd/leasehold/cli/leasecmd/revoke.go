@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
+	"github.com/leasehold/leasehold/internal/charset"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 // revokeFlags are the flags of both spellings of revoke.

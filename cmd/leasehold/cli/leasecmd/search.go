@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
-	"github.com/leasehold/leasehold/internal/leasetable"
+	"github.com/leasehold/leasehold/httpapi/leasetable"
 )
 
 // criteriaFlags adds the flags that select leases for both a search and a revocation, except the prefix, which is an argument.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
 )
 
 func leaseWatchCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {

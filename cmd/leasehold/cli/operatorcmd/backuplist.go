@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/backup"
+	"github.com/leasehold/leasehold/backup/bucket"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/backup"
-	"github.com/leasehold/leasehold/internal/backup/bucket"
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
 )
 
 // listedBackup is a row of "snapshot list".

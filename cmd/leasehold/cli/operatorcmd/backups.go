@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/backup"
+	"github.com/leasehold/leasehold/backup/bucket"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/backup"
-	"github.com/leasehold/leasehold/internal/backup/bucket"
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
 )
 
 // backupHelp describes the argument of the commands that read a snapshot.

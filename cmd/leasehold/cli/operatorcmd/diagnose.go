@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/server/diagnose"
 )
 
 // These are the exit codes of "operator diagnose". It exits with 1 on any error, so that they always describe the cluster.

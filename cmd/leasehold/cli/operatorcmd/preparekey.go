@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/backup"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/backup"
+	"github.com/leasehold/leasehold/internal/charset"
 	"github.com/leasehold/leasehold/internal/keysource"
 	"github.com/leasehold/leasehold/internal/keystore"
-	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/internal/seal"
 )
 

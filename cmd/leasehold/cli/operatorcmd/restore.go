@@ -15,10 +15,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/backup"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
-	"github.com/leasehold/leasehold/internal/backup"
 )
 
 const restoreHelp = `Replaces the state of the cluster with a snapshot from a file or, with "-", from standard input.

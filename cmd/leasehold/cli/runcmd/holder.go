@@ -17,8 +17,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/login"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
+	"github.com/leasehold/leasehold/internal/charset"
 	"github.com/leasehold/leasehold/internal/lazy"
-	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 // holding is what a holder holds: the lock of "lock", or the lease of "run" and "connect".

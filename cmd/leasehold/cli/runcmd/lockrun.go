@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
-	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/charset"
 )
 
 // recentRefusal is how long the first refusal of a lock still counts as current. A wait that took longer may ask once more at its end.

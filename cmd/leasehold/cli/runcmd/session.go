@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 	"github.com/leasehold/leasehold/internal/attended"
+	"github.com/leasehold/leasehold/internal/charset"
 	"github.com/leasehold/leasehold/internal/dbclient"
-	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 // maxSuggestedPaths is how many paths an error suggests.

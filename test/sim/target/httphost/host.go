@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 	"github.com/leasehold/leasehold/test/sim/target"
 )
 

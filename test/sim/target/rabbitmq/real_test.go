@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/engine/rabbitmq/rabbittest"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 	"github.com/leasehold/leasehold/test/sim/target/httphost/hosttest"
 	"github.com/leasehold/leasehold/test/sim/target/rabbitmq"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 	"github.com/leasehold/leasehold/test/sim/target"
 	"github.com/leasehold/leasehold/test/sim/target/redis"
 )

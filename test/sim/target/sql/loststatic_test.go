@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/testsize"
+	"github.com/leasehold/leasehold/internal/testonly/testsize"
 	"github.com/leasehold/leasehold/test/sim/target"
 	"github.com/leasehold/leasehold/test/sim/target/sql"
 )

@@ -18,7 +18,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 	"github.com/leasehold/leasehold/test/sim/target"
 )
 

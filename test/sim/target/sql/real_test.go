@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/backend/engine/database/mysql"
 	"github.com/leasehold/leasehold/backend/engine/database/postgres"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 	"github.com/leasehold/leasehold/test/sim/target/sql"
 )
 

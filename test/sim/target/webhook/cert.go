@@ -8,7 +8,7 @@ import (
 	"math/big"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/testonly/certtest"
 )
 
 // selfSigned returns the TLS settings of a server with this name, and its certificate in PEM.

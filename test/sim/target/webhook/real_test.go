@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/testonly/dialtest"
 	"github.com/leasehold/leasehold/test/sim/target/httphost/hosttest"
 	"github.com/leasehold/leasehold/test/sim/target/webhook"
 )
