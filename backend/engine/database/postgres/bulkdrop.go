@@ -159,14 +159,15 @@ func (s *server) dropTogether(ctx context.Context, names []string) (dropped int,
 }
 
 // goneInBulk reports whether a login is absent, if a recent bulk drop makes that likely. Its proof is that of disableForDrop, in one round
-// trip: a server that takes writes does not have the login, while nobody else holds the lock of its name. After an error it reports false.
+// trip: a server that takes writes does not have the login, while nobody else holds the lock of its name. It reports false after an error,
+// and at a server with synchronous standbys, where that proof is not enough (absence.go).
 func (s *server) goneInBulk(ctx context.Context, name string) (gone bool) {
 	if at := s.lastAbsent.Load(); at == nil || time.Since(*at) > expectAbsentFor {
 		return false
 	}
 
 	// These statements wait for nothing and name their schemas, so they can do without pinSettings.
-	tryLock := "SELECT pg_catalog.pg_try_advisory_xact_lock(" + lockKey(name) + ")"
+	tryLock := "SELECT pg_catalog.pg_try_advisory_xact_lock(" + lockKey(name) + ") AND NOT " + hasSynchronousStandbys
 	lookUp := "SELECT 1 FROM pg_catalog.pg_roles WHERE rolname OPERATOR(pg_catalog.=) " + syntax.QuoteText(name)
 	err := s.session(ctx, func(conn *pgconn.PgConn) error {
 		results, err := run(ctx, conn, beginWrite, tryLock, lookUp, "COMMIT")
@@ -174,8 +175,8 @@ func (s *server) goneInBulk(ctx context.Context, name string) (gone bool) {
 			return err
 		}
 
-		locked := value(results[1:2]) == "t"
-		gone = locked && len(results[2].Rows) == 0
+		conclusive := value(results[1:2]) == "t"
+		gone = conclusive && len(results[2].Rows) == 0
 		return nil
 	})
 	if err != nil || !gone {

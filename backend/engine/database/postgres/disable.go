@@ -79,8 +79,7 @@ func (s *server) disable(ctx context.Context, name string, lockSteps ...string) 
 		login = disabledLogin{oid: oid, primary: primary, inAccount: relation == "in account"}
 
 		if !login.exists() {
-			_, err := run(ctx, conn, "COMMIT")
-			return err
+			return commitAbsence(ctx, conn, name)
 		}
 
 		// This is committed before the account joins, so that it holds even if joining fails.

@@ -61,10 +61,10 @@ import (
 //
 // # When it fails
 //
-// A drop can be repeated from the start wherever it has stopped, and a login that does not exist counts as dropped. Waits for the locks of
-// tables are short, since the application's queries queue up behind them; the drop then fails, and is retried later. What no retry cures is
-// usually a dialect.OperatorError that names the remedy. If step 1 has succeeded, the login then stays disabled, unless the error is
-// sqldb.ErrOnlyStatementsFailed. It keeps its objects, except those that an earlier transaction has handed over or dropped.
+// A drop can be repeated from the start wherever it has stopped, and a login that does not exist counts as dropped (absence.go). Waits for
+// the locks of tables are short, since the application's queries queue up behind them; the drop then fails, and is retried later. What no
+// retry cures is usually a dialect.OperatorError that names the remedy. If step 1 has succeeded, the login then stays disabled, unless the
+// error is sqldb.ErrOnlyStatementsFailed. It keeps its objects, except those that an earlier transaction has handed over or dropped.
 
 // Drop implements dialect.Logins. Before the role's statements, it prevents new logins and ends the sessions. An absent login is success.
 func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
@@ -143,7 +143,10 @@ func (s *server) dropPlain(ctx context.Context, name, oid string) (gone bool, er
 	err = s.transact(ctx, name, leavesQuery(oid), func(conn *pgconn.PgConn, leaves string) error {
 		// A login with objects must be released first. If there is no row, a concurrent call has dropped the login.
 		gone = leaves != leavesObjects
-		if leaves == leavesObjects || leaves == "" {
+		switch leaves {
+		case "":
+			return commitAbsence(ctx, conn, name)
+		case leavesObjects:
 			_, err := run(ctx, conn, "COMMIT")
 			return err
 		}

@@ -79,8 +79,7 @@ func (s *server) release(ctx context.Context, l *dialect.Login, oid string, last
 	return s.transact(ctx, l.Name, oidOf(l.Name), func(conn *pgconn.PgConn, found string) error {
 		// A concurrent call may have dropped the login.
 		if found != oid {
-			_, err := run(ctx, conn, "COMMIT")
-			return err
+			return commitAbsence(ctx, conn, l.Name)
 		}
 		if _, err := run(ctx, conn, lockBriefly); err != nil {
 			return err

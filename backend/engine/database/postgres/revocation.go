@@ -141,8 +141,7 @@ func (r *revocation) transaction(ctx context.Context, conn *pgconn.PgConn, leave
 
 	// A concurrent call may have dropped the login.
 	if r.gone {
-		_, err := run(ctx, conn, "COMMIT")
-		return err
+		return commitAbsence(ctx, conn, r.login.Name)
 	}
 
 	// The login is enabled again, to tell statements that disable it from those that do not. No other session sees that, since the login is

@@ -1,0 +1,143 @@
+//go:build integration
+
+package database_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+)
+
+// newSynchronous returns a primary whose commits wait for its standby. The connection leads through a proxy.
+func newSynchronous(t *testing.T) (*replicated, *dbtest.Proxy) {
+	t.Parallel() // it has its own servers
+	r := newReplicated(t, "postgres")
+	proxy := dbtest.StartProxy(t, r.srv.Addr)
+	r.connect(proxy.Addr, fields{"username": "leasehold", "password": "change-me-by-rotate-root"})
+	r.role("app", nil)
+
+	r.srv.Exec(t, "ALTER SYSTEM SET synchronous_standby_names = '*'", "SELECT pg_reload_conf()")
+	eventually(t, "a synchronous standby", func() bool {
+		return slices.Contains(r.srv.Column(t, "SELECT sync_state FROM pg_stat_replication"), "sync")
+	})
+	return r, proxy
+}
+
+// interruptCommit makes a call, and cancels it once it waits for the standby. It returns when the server has ended that wait.
+func (r *replicated) interruptCommit(t *testing.T, call func(context.Context) error) {
+	t.Helper()
+	waits := func() bool { return len(r.srv.Column(t, "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'")) > 0 }
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	result := make(chan error, 1)
+	go func() { result <- call(ctx) }()
+	eventually(t, "a commit that waits for the standby", func() bool { return waits() || len(result) > 0 })
+
+	cancel()
+	if err := <-result; err == nil {
+		t.Fatal("the call has succeeded without the standby")
+	}
+	eventually(t, "the end of the wait", func() bool { return !waits() })
+}
+
+// PostgreSQL keeps a commit whose wait for the standby was interrupted, so the next attempt finds no login.
+func TestADropIsNotConfirmedUntilTheSynchronousStandbyHasIt(t *testing.T) {
+	for name, drop := range map[string]func(context.Context, *login) error{
+		"a drop": func(ctx context.Context, l *login) error { return l.destroy(ctx) },
+		"a bulk drop": func(ctx context.Context, l *login) (err error) {
+			// On a busy machine, a batch may run into its time limits before its commit.
+			for ctx.Err() == nil {
+				_, err = l.destroyBatch(ctx, l)
+			}
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, _ := newSynchronous(t)
+			earlier, l := r.issue("app"), r.issue("app")
+			r.disable(earlier, l)
+			r.wantBulkDrop(t, 1, earlier) // so that the pool expects absent logins
+			must(t, r.replica.Stop())
+
+			r.interruptCommit(t, func(ctx context.Context) error { return drop(ctx, l) })
+			l.wantLiving(false)
+			r.interruptCommit(t, l.destroy)
+
+			must(t, r.replica.Start())
+			must(t, l.destroy(t.Context()))
+			if left := r.srv.Column(t, "SELECT rolname FROM pg_roles WHERE rolname LIKE 'leasehold_%'"); len(left) > 0 {
+				t.Errorf("the confirmation has left %q", left)
+			}
+		})
+	}
+}
+
+func TestABulkDropThatAFailoverLosesIsRepeated(t *testing.T) {
+	r, proxy := newSynchronous(t)
+	logins := r.issueMany(3)
+	r.disable(logins...)
+	must(t, r.replica.Stop())
+	r.interruptCommit(t, func(ctx context.Context) (err error) {
+		for ctx.Err() == nil {
+			_, err = r.destroyBatch(ctx, logins...)
+		}
+		return err
+	})
+
+	must(t, r.srv.Stop())
+	must(t, r.replica.Start())
+	r.replica.Exec(t, "SELECT pg_promote()")
+	r.srv = r.replica
+	proxy.Redirect(r.srv.Addr)
+
+	for _, l := range logins {
+		l.wantLiving(true)
+		eventually(t, "a drop at the new primary", func() bool { return l.destroy(t.Context()) == nil })
+		l.wantLiving(false)
+	}
+}
+
+func TestARefusedCreationIsCleanedUpBesideASynchronousStandby(t *testing.T) {
+	r, _ := newSynchronous(t)
+	r.srv.Exec(t, "ALTER ROLE leasehold NOCREATEROLE")
+	l, err := r.prepare("app")
+	must(t, err)
+	if l.create(t.Context()) == nil {
+		t.Fatal("an account without CREATEROLE has created a login")
+	}
+
+	must(t, l.destroy(t.Context()))
+}
+
+func TestBulkDropBehindAPooler(t *testing.T) {
+	for name, connect := range map[string]func(*testing.T, *mount) *dbtest.Server{
+		"Pgpool-II": func(t *testing.T, m *mount) *dbtest.Server { return m.connectThroughPgpool(t) },
+		"PgBouncer": func(t *testing.T, m *mount) *dbtest.Server {
+			pooler := dbtest.StartPgBouncer(t, m.srv, nil, "auth_user = "+m.srv.User)
+			m.write("config/main", fields{"connection_url": m.srv.URL(pooler.Addr), "password": "change-me-by-rotate-root"})
+			return pooler
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newDocumentedMount(t)
+			pooler := connect(t, m)
+			m.role("app", nil)
+			logins := m.issueMany(3)
+			connected := logins[0]
+			session := connected.sessionAt(t, pooler)
+			m.disable(logins...)
+
+			m.wantBulkDrop(t, 2, logins...)
+
+			connected.wantLiving(true)
+			for _, l := range logins {
+				must(t, l.destroyPatiently(t))
+				l.wantLiving(false)
+			}
+			awaitEnded(t, session)
+		})
+	}
+}
