@@ -8,8 +8,8 @@ import (
 // Status returns a short status, and whether the node is ready: it has the seal key, and either serves as the leader or has caught up with
 // the leader. It reads the state, so it blocks while the state is locked.
 func (n *Node) Status() (status string, ready bool) {
-	initialized := false
-	n.state.Read(func(v *fsm.View) { initialized = v.Cluster().Initialized })
+	var initialized, belowFloor bool
+	n.state.Read(func(v *fsm.View) { initialized, belowFloor = v.Cluster().Initialized, v.IsBelowFloor() })
 	leader := n.cluster.LeaderID()
 
 	// Sealed uses the recorded key, which may be out of date.
@@ -18,6 +18,8 @@ func (n *Node) Status() (status string, ready bool) {
 	switch {
 	case n.Sealed():
 		return "lacks the seal key that the cluster uses", false
+	case belowFloor:
+		return health.UpgradeUnfinished.Summary(), false
 	case n.cluster.Ready() && !initialized:
 		return "leading an uninitialized cluster: run leasehold operator init", true
 	case n.cluster.Ready():

@@ -54,7 +54,7 @@ func newSite(t *testing.T, r *recording) *site {
 }
 
 // start opens a node with its files in the working directory. It stops at the end of the test.
-func (s *site) start(id string) {
+func (s *site) start(id string) *server.Node {
 	loaded, err := config.Load(config.Default(), id+".hcl", nil, nil)
 	check(s.t, err)
 	check(s.t, loaded.Report(nil))
@@ -89,6 +89,7 @@ func (s *site) start(id string) {
 		}
 		host.Kill()
 	})
+	return node
 }
 
 // send makes a call at the running node with the given index.
