@@ -29,6 +29,11 @@ func (r *run) callBatch(ctx context.Context, b Batch, claim fsm.Result) batchRes
 		if mount != nil {
 			name = v.MountName(mount)
 		}
+
+		// A destruction cannot be undone, so it also heeds a freeze or a pause that has followed its claim.
+		if b.Destroys {
+			claim.Leases = stillDestroyable(v, r.Now(), claim.Leases)
+		}
 	})
 	if mount == nil || ctx.Err() != nil {
 		return batchResult{}
@@ -46,6 +51,16 @@ func (r *run) callBatch(ctx context.Context, b Batch, claim fsm.Result) batchRes
 
 	r.logBatch(ctx, b, name, len(claim.Leases), result)
 	return result
+}
+
+// stillDestroyable returns those of the claimed leases that a new claim would get too.
+func stillDestroyable(v *fsm.View, now lease.Time, claimed []*lease.Lease) (leases []*lease.Lease) {
+	for _, old := range claimed {
+		if l := v.Lease(old.ID); l != nil && v.MayLockOut(l, now) {
+			leases = append(leases, l)
+		}
+	}
+	return leases
 }
 
 // callBackend calls the mount's backend with a deadline. If the backend panics, only this batch fails.

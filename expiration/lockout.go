@@ -38,8 +38,13 @@ func (r *run) startBatch(ctx context.Context, b Batch) {
 		return
 	}
 
+	limit := r.busy.BatchLimit
+	if b.Destroys {
+		limit = r.busy.DestroyLimit
+	}
+
 	// The batches of other tenants in the same plan may have taken the room.
-	share := r.busy.BatchLimit.TryAcquire(fair.BackgroundOf(b.Tenant), 1)
+	share := limit.TryAcquire(fair.BackgroundOf(b.Tenant), 1)
 	if share == nil {
 		return
 	}
@@ -86,7 +91,9 @@ func (r *run) beginBatch(lo *LockOut, b Batch) {
 	for _, id := range b.IDs {
 		lo.underWay(b)[id] = true
 	}
-	lo.Yield = true
+	if !b.Destroys {
+		lo.Yield = true
+	}
 
 	large := len(b.IDs) >= largeBatch
 	if !large && !b.Destroys {

@@ -44,9 +44,10 @@ type InProgress struct {
 	Targets map[lease.Endpoint]*Target // what is known about targets
 	Rates   map[string]*Rate           // how much of each mount's revoke_rate is used, by mount UUID
 
-	LockOuts   map[lease.Endpoint]*LockOut // the progress of the batches at each endpoint
-	BatchLimit *fair.Limit                 // divides the batches between the tenants
-	CanLockOut func(mountType string) bool // whether a type of mount supports batches; nil if none does
+	LockOuts     map[lease.Endpoint]*LockOut // the progress of the batches at each endpoint
+	BatchLimit   *fair.Limit                 // divides the lock-outs between the tenants
+	DestroyLimit *fair.Limit                 // the same for the batches that destroy
+	CanLockOut   func(mountType string) bool // whether a type of mount supports batches; nil if none does
 
 	Workers   int            // maximum number of leases that are claimed or destroyed at the same time, without slow calls
 	Slow      map[string]int // number of Leases whose calls are slow, by tenant

@@ -89,6 +89,7 @@ func (p *planner) plan(busy *expiration.InProgress) (todo expiration.Todo) {
 	}
 	busy.CallLimit = fair.New(fair.Config{Size: int64(busy.Workers + expiration.MaxSlow)})
 	busy.BatchLimit = fair.New(fair.Config{Size: expiration.MaxBatches})
+	busy.DestroyLimit = fair.New(fair.Config{Size: expiration.MaxDestroyingBatches})
 
 	p.state.Read(func(v *fsm.View) {
 		busy.Jobs = map[string][]uint64{}

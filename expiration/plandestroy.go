@@ -5,21 +5,26 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// maxBatchable limits the entries in LockOut.Batchable. Further credentials are destroyed by their attempts.
-const maxBatchable = 1 << 17
+// Ending access is more urgent than cleaning up, so a batch that destroys uses nothing that a lock-out could have to wait for. Such batches
+// have a limit of their own, and take no part in the turns of lock-outs and attempts. A mount has one at a time, and never in its only slot.
+
+const (
+	// MaxDestroyingBatches limits the batches that destroy at the same time, without the reserve of InProgress.DestroyLimit.
+	MaxDestroyingBatches = 8
+	// maxBatchable limits the entries in LockOut.Batchable. Further credentials are destroyed by their attempts.
+	maxBatchable = 1 << 17
+)
 
 // planDestroyBatch plans a batch that destroys credentials which earlier ones have disabled, and reports whether there is one. It is called
-// only if the mount gets no lock-out now, since ending access is more urgent than cleaning up.
+// only if the mount gets no lock-out now.
 func planDestroyBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, tenant string, s *slots, working []lease.Endpoint) bool {
-	// The tenant's last batch is left for a lock-out.
-	if _, room := usage(busy.BatchLimit, tenant); room-len(todo.Batches) <= 1 {
+	if _, room := usage(busy.DestroyLimit, tenant); room == 0 {
 		return false
 	}
 
 	for _, e := range working {
 		lo := busy.lockOut(e)
-		calls := busy.Calls[e]
-		if len(lo.Batchable) == 0 || len(lo.Destroying) > 0 || !lo.hasTurn(calls) || !s.admits(e, calls) {
+		if len(lo.Batchable) == 0 || len(lo.Running) > 0 || !s.admits(e, busy.Calls[e]) || busy.isDestroyingAt(e.MountID) {
 			continue
 		}
 
@@ -28,6 +33,16 @@ func planDestroyBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress,
 		b.takeBatchable(now, v, busy, lo.Batchable)
 		todo.Batches = append(todo.Batches, b)
 		if len(b.IDs) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// isDestroyingAt reports whether a mount has a batch under way that destroys.
+func (p *InProgress) isDestroyingAt(mount string) bool {
+	for e, lo := range p.LockOuts {
+		if e.MountID == mount && len(lo.Destroying) > 0 {
 			return true
 		}
 	}

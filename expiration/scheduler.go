@@ -127,9 +127,10 @@ func (s *Scheduler) Run(ctx context.Context) error {
 func (s *Scheduler) newRun() *run {
 	calls := fair.New(fair.Config{Size: int64(s.cfg.Workers + MaxSlow)})
 	batches := fair.New(fair.Config{Size: MaxBatches})
+	destroying := fair.New(fair.Config{Size: MaxDestroyingBatches})
 
 	// Every task sends one callback. With room for as many as can run at once, no task blocks, even after the loop has returned.
-	maxTasks := calls.Most() + batches.Most() + MaxSweeps + singleProposals
+	maxTasks := calls.Most() + batches.Most() + destroying.Most() + MaxSweeps + singleProposals
 
 	return &run{
 		Config:    s.cfg,
@@ -138,20 +139,21 @@ func (s *Scheduler) newRun() *run {
 		done:      make(chan func(), maxTasks),
 		jobs:      sweepingJobs{byTenant: map[string]ordered.Set[uint64]{}},
 		busy: InProgress{
-			Leases:     map[string]bool{},
-			Mounts:     map[string]int{},
-			Calls:      map[lease.Endpoint]int{},
-			Turns:      map[lease.Endpoint]uint64{},
-			Sweeps:     map[uint64]int{},
-			Streaks:    map[lease.Endpoint]Streaks{},
-			Targets:    map[lease.Endpoint]*Target{},
-			Rates:      map[string]*Rate{},
-			LockOuts:   map[lease.Endpoint]*LockOut{},
-			BatchLimit: batches,
-			CanLockOut: s.canLockOut,
-			Workers:    s.cfg.Workers,
-			Slow:       map[string]int{},
-			CallLimit:  calls,
+			Leases:       map[string]bool{},
+			Mounts:       map[string]int{},
+			Calls:        map[lease.Endpoint]int{},
+			Turns:        map[lease.Endpoint]uint64{},
+			Sweeps:       map[uint64]int{},
+			Streaks:      map[lease.Endpoint]Streaks{},
+			Targets:      map[lease.Endpoint]*Target{},
+			Rates:        map[string]*Rate{},
+			LockOuts:     map[lease.Endpoint]*LockOut{},
+			BatchLimit:   batches,
+			DestroyLimit: destroying,
+			CanLockOut:   s.canLockOut,
+			Workers:      s.cfg.Workers,
+			Slow:         map[string]int{},
+			CallLimit:    calls,
 		},
 	}
 }
