@@ -260,10 +260,11 @@ container_files() { tagged_files system | grep -E '^\./test/(compose/|interop/wo
 with_containers() { container_files | run_files -tags=system -timeout=30m -parallel=2; }
 
 # The clients in these tests must renew leases in real time. Linux may share the processors among sessions, and every node and every
-# backend of PostgreSQL has its own, while all clients and compilers share ours. Beside the manual's tests, they can starve for a minute.
+# backend of PostgreSQL has its own, while all clients and compilers share ours. Beside other tests with many sessions, they can starve
+# for longer than their leases last. So these packages do not even run beside each other.
 renewing_files() { tagged_files system | sed -nE '\,^\./test/(services/|packaging/behind_test\.go$),p'; }
 
-with_renewals() { renewing_files | run_files -tags=system -timeout=30m -p=2 -parallel=3; }
+with_renewals() { renewing_files | run_files -tags=system -timeout=30m -p=1 -parallel=3; }
 
 # The demo has ten real seconds for a failover, which a machine that is busy with other tests can exceed.
 demo_files() { tagged_files system | sed -n '\,^\./test/docs/demo_test\.go$,p'; }

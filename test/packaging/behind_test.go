@@ -88,6 +88,14 @@ func (s series) start(t *testing.T) (*cluster, []balancer) {
 	return c, balancers
 }
 
+// narrate logs a step, but only with -v. The summary of a failed run shows a test's first messages, which must be its errors.
+func narrate(t *testing.T, format string, args ...any) {
+	t.Helper()
+	if testing.Verbose() {
+		t.Logf(format, args...)
+	}
+}
+
 // row counts the outcomes for a row of the table.
 type row struct {
 	name string

@@ -48,7 +48,7 @@ func (s series) playCalls(t *testing.T, rows callRows) {
 		whileWaiting(c, balancers, rows.waiters, func() {
 			for round := range s.rounds {
 				time.Sleep(2 * time.Second) // lets slow calls begin at this leader
-				t.Logf("step-down %d", round+1)
+				narrate(t, "step-down %d", round+1)
 				c.stepDown()
 			}
 		})
@@ -56,7 +56,7 @@ func (s series) playCalls(t *testing.T, rows callRows) {
 
 	whileCalling(callers, rows.restarts, func() {
 		for round := range s.rounds {
-			t.Logf("rolling restart %d", round+1)
+			narrate(t, "rolling restart %d", round+1)
 			whileWaiting(c, balancers, rows.waiters, c.restartAll)
 		}
 	})

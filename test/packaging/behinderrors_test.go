@@ -39,7 +39,7 @@ func failOnly(c *cluster, b balancer, login string, rounds int) {
 		}
 	}
 
-	c.t.Logf("the failing client's calls behind %s by status, 0 for no response: %v", b.kind, seen)
+	narrate(c.t, "the failing client's calls behind %s by status, 0 for no response: %v", b.kind, seen)
 	if seen[http.StatusServiceUnavailable] == 0 {
 		c.t.Error("the failing client got no 503")
 	}

@@ -90,7 +90,7 @@ func (s series) faultRound(c *cluster, balancers []balancer, f nodeFault, offset
 	what := fmt.Sprintf("%s (leader: %t) %s at %s", nodeID(victim), leads, f.name, time.Now().Format("15:04:05.000"))
 	heal := f.strike(c, victim)
 	time.Sleep(s.ttl + time.Second)
-	t.Log(what)
+	narrate(t, "%s", what)
 	hit = leads == (offset == 0)
 	for _, met := range met {
 		hit = met() && hit
@@ -110,14 +110,14 @@ func watchVictim(c *cluster, b balancer, victim, holders int) (met func() bool) 
 	if b.kind == "tcp" {
 		connected := b.count(c.t, victim, "scur")
 		return func() bool {
-			c.t.Logf("  tcp: %d holders had %d connections to it", holders, connected)
+			narrate(c.t, "  tcp: %d holders had %d connections to it", holders, connected)
 			return connected >= holders
 		}
 	}
 	before := b.tried(c, victim)
 	return func() bool {
 		tried := b.tried(c, victim) - before
-		c.t.Logf("  %s tried it %d times", b.kind, tried)
+		narrate(c.t, "  %s tried it %d times", b.kind, tried)
 		return tried > 0
 	}
 }
