@@ -124,7 +124,7 @@ func TestBulkDropBehindAPooler(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newDocumentedMount(t)
 			pooler := connect(t, m)
-			m.role("app", nil)
+			m.role("app", fields{"creation_statements": createLogin})
 			logins := m.issueMany(3)
 			connected := logins[0]
 			session := connected.sessionAt(t, pooler)
