@@ -14,6 +14,8 @@ var alternativePages = map[string][]string{
 	"mount postgresql": {"README.md", "docs/start/tutorial.md", "docs/start/compose.md", "docs/engines/postgresql.md"},
 	// Both show the same failover of the compose cluster.
 	"mount cron": {"README.md", "docs/start/compose.md"},
+	// Both enable it only if it is not enabled yet.
+	"auth method approle": {"docs/use/approle.md", "docs/use/services.md"},
 }
 
 var (

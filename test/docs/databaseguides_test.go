@@ -72,6 +72,7 @@ func TestMigrationsGuide(t *testing.T) {
 	sh, postgres := postgresShell(t)
 	admin := inApp(t, sh, postgres)
 	admin("CREATE TABLE items (id serial)")
+	admin(step{page: servicesPage, block: "CREATE ROLE app_writer"}.find(t).text)
 
 	mariaDB := sh.setUpMySQL()
 	g := mySQLGuide(t, page, mariaDB)
@@ -96,6 +97,10 @@ func TestMigrationsGuide(t *testing.T) {
 
 	// With the statements that the page adds for them, the application can read the tables of a new schema too.
 	sh.run(asUserOf("migrate", "CREATE SCHEMA sales; CREATE TABLE sales.totals ()") + asUserOf("readonly", "TABLE sales.totals"))
+
+	// The group of the services guide can write to a new table, with its sequence.
+	sh.run(asUserOf("migrate", "CREATE TABLE sales.refunds (id serial)"))
+	admin("SET ROLE app_writer; INSERT INTO sales.refunds DEFAULT VALUES")
 
 	admin("ALTER TABLE items OWNER TO CURRENT_USER")
 	sh.wantExplained(page, asUserOf("migrate", "ALTER TABLE items ADD price int"), "must be owner of table items")

@@ -73,13 +73,11 @@ func TestTheUnitOfTheServicesGuide(t *testing.T) {
 	share("group.sql", "CREATE TABLE orders (id serial);\n"+step{page: servicesPage, block: "CREATE ROLE app_writer"}.find(t).text)
 	d.on("db", "runuser -u postgres -- psql -v ON_ERROR_STOP=1 -f /share/group.sql app")
 	d.follow(servicesPage, "allowed=$(", "default_ttl=1h max_ttl=24h", "default_ttl=20s max_ttl=1m")
-	d.follow("use/approle.md", "auth enable", "token_policies=shop", "token_policies=shop-writer")
-	d.follow("use/approle.md", "role-id > role-id")
+	d.follow(servicesPage, "role-id > role-id")
 	d.follow(servicesPage, "cat > pg_service.template", "verify-full", "require")
 
 	// The operator's machine has this release, and stands in for the service's.
-	share("shop.service", fillIn(t, step{page: servicesPage, block: "[Service]"}.find(t).text,
-		[]string{"leasehold.example.com", "n1.example.com"}))
+	share("shop.service", step{page: servicesPage, block: "[Service]"}.find(t).text)
 	share("shop.py", read(t, "test/services/testdata/shop.py"))
 	d.sh(`cp "$VAULT_CACERT" shop-ca.pem`)
 	d.on("ops", `useradd --system shop

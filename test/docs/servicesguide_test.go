@@ -17,8 +17,6 @@ func TestServicesGuide(t *testing.T) {
 	sh, postgres := postgresShell(t)
 	admin := inApp(t, sh, postgres)
 	admin("CREATE ROLE shop LOGIN PASSWORD 'shared'; CREATE TABLE orders (id serial); ALTER TABLE orders OWNER TO shop")
-	_, role, ids := appRoleSteps(t)
-	role = strings.Replace(role, "token_policies=shop", "token_policies=shop-writer", 1)
 
 	const address = "127.0.0.1:8593"
 	unit := strings.ReplaceAll(step{page: servicesPage, block: "[Service]"}.find(t).text, "\\\n", "")
@@ -32,7 +30,6 @@ func TestServicesGuide(t *testing.T) {
 		with: append([]string{"verify-full", "disable"}, atLoopback...),
 		sql:  func(statements string) { admin(statements) },
 		before: map[string]func(){
-			"cat > pg_service.template": func() { sh.run(role + ids) },
 			"pg_stat_activity WHERE usename = 'shop' GROUP BY": func() {
 				sh.run("PYTHONDONTWRITEBYTECODE=1 POOL_LIFETIME=1800 " + here.Replace(variables+" "+command) + " 2>service.log & service=$!")
 				sh.run("eventually curl " + address)
