@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
@@ -28,7 +29,9 @@ func newSynchronous(t *testing.T) (*replicated, *dbtest.Proxy) {
 // interruptCommit makes a call, and cancels it once it waits for the standby. It returns when the server has ended that wait.
 func (r *replicated) interruptCommit(t *testing.T, call func(context.Context) error) {
 	t.Helper()
-	waits := func() bool { return len(r.srv.Column(t, "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'")) > 0 }
+	waits := func() bool {
+		return len(r.srv.Column(t, "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'")) > 0
+	}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -112,15 +115,78 @@ func TestARefusedCreationIsCleanedUpBesideASynchronousStandby(t *testing.T) {
 	must(t, l.destroy(t.Context()))
 }
 
+// If a wait for the standby is cancelled at the server, as by an operator or a job that ends long queries, COMMIT succeeds with a warning.
+func TestADropWhoseWaitIsCancelledAtTheServerIsNotConfirmed(t *testing.T) {
+	r, _ := newSynchronous(t)
+	present, absent := r.issue("app"), r.issue("app")
+	must(t, r.replica.Stop())
+	r.interruptCommit(t, absent.destroy)
+
+	for name, l := range map[string]*login{"the drop": present, "the confirmation of an absent login": absent} {
+		result := make(chan error, 1)
+		go func() { result <- l.destroy(t.Context()) }()
+		eventually(t, "a commit that waits for the standby", func() bool {
+			return len(r.srv.Column(t, "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")) > 0
+		})
+		if err := <-result; err == nil || backend.IsPermanent(err) {
+			t.Errorf("%s: got %v, want an error after which it is retried", name, err)
+		} else {
+			wantPart(t, err.Error(), "synchronous standby")
+		}
+	}
+
+	must(t, r.replica.Start())
+	must(t, present.destroy(t.Context()))
+	must(t, absent.destroy(t.Context()))
+}
+
+// With synchronous_commit = local no commit waits, whatever synchronous_standby_names says.
+func TestAnAbsentLoginCostsNoWriteWhereCommitsDoNotWait(t *testing.T) {
+	t.Parallel() // it has its own server
+	srv := dbtest.StartPostgresWith(t, "synchronous_standby_names=*", "synchronous_commit=local", "autovacuum=off")
+	m := mountBefore(t, "postgres", srv)
+	m.connect(srv.Addr, nil)
+	m.role("app", nil)
+	l := m.issue("app")
+	must(t, l.destroy(t.Context()))
+
+	const nextTransaction = "SELECT pg_snapshot_xmax(pg_current_snapshot())::text"
+	before := srv.Column(t, nextTransaction)[0]
+	must(t, l.destroy(t.Context()))
+	if after := srv.Column(t, nextTransaction)[0]; after != before {
+		t.Errorf("the drop of an absent login has written: the next transaction was %s, and is %s", before, after)
+	}
+}
+
+// poolers start a pooler, and point the connection of a mount with the manual's account at it.
+var poolers = map[string]func(*testing.T, *mount) *dbtest.Server{
+	"Pgpool-II": func(t *testing.T, m *mount) *dbtest.Server { return m.connectThroughPgpool(t) },
+	"PgBouncer": func(t *testing.T, m *mount) *dbtest.Server {
+		pooler := dbtest.StartPgBouncer(t, m.srv, nil, "auth_user = "+m.srv.User)
+		m.write("config/main", fields{"connection_url": m.srv.URL(pooler.Addr), "password": "change-me-by-rotate-root"})
+		return pooler
+	},
+}
+
+func TestAbsenceIsConfirmedBehindAPooler(t *testing.T) {
+	for name, connect := range poolers {
+		t.Run(name, func(t *testing.T) {
+			r, _ := newSynchronous(t)
+			connect(t, r.mount)
+			l := r.issue("app")
+			must(t, l.destroyPatiently(t))
+			must(t, l.destroy(t.Context()))
+
+			r.srv.Exec(t, "ALTER ROLE leasehold NOCREATEROLE")
+			for range 3 {
+				must(t, l.destroy(t.Context()))
+			}
+		})
+	}
+}
+
 func TestBulkDropBehindAPooler(t *testing.T) {
-	for name, connect := range map[string]func(*testing.T, *mount) *dbtest.Server{
-		"Pgpool-II": func(t *testing.T, m *mount) *dbtest.Server { return m.connectThroughPgpool(t) },
-		"PgBouncer": func(t *testing.T, m *mount) *dbtest.Server {
-			pooler := dbtest.StartPgBouncer(t, m.srv, nil, "auth_user = "+m.srv.User)
-			m.write("config/main", fields{"connection_url": m.srv.URL(pooler.Addr), "password": "change-me-by-rotate-root"})
-			return pooler
-		},
-	} {
+	for name, connect := range poolers {
 		t.Run(name, func(t *testing.T) {
 			m := newDocumentedMount(t)
 			pooler := connect(t, m)

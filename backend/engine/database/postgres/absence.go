@@ -7,7 +7,8 @@ import (
 )
 
 // hasSynchronousStandbys is the condition that this server's commits wait for a standby.
-const hasSynchronousStandbys = "(pg_catalog.current_setting('synchronous_standby_names') OPERATOR(pg_catalog.<>) '')"
+const hasSynchronousStandbys = "(pg_catalog.current_setting('synchronous_standby_names') OPERATOR(pg_catalog.<>) '' AND " +
+	"pg_catalog.current_setting('synchronous_commit') OPERATOR(pg_catalog.<>) ALL ('{off,local}'::pg_catalog.text[]))"
 
 // commitAbsence ends a transaction that has found a login absent. It returns once that absence is as durable as a drop would be.
 //

@@ -65,6 +65,7 @@ func run(ctx context.Context, conn *pgconn.PgConn, statements ...string) ([]*pgc
 	// onNotice reads from here which statement is running.
 	at := conn.CustomData()
 	at[statementKey] = 1
+	delete(at, unconfirmedKey)
 
 	for size := 0; reader.NextResult(); {
 		rows := reader.ResultReader()
@@ -97,8 +98,15 @@ func run(ctx context.Context, conn *pgconn.PgConn, statements ...string) ([]*pgc
 	if err == nil && len(results) < len(statements) {
 		err = errors.New("the database did not respond to every statement")
 	}
+	if err == nil && at[unconfirmedKey] != nil {
+		err = errUnconfirmed
+	}
 	return results, err
 }
+
+// errUnconfirmed is the error for a commit whose wait for a synchronous standby was cancelled at the server. PostgreSQL calls that a
+// success, but a failover would lose the commit. So it counts like a commit whose response was lost.
+var errUnconfirmed = errors.New("the database has stopped waiting for its synchronous standby, which may lack the change")
 
 // succeeded returns how many statements of a batch came before the one that failed.
 func succeeded(results []*pgconn.Result) int {

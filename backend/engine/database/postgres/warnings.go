@@ -15,8 +15,9 @@ const (
 
 // These are the keys of a connection's CustomData, through which onNotice learns what the connection is doing.
 const (
-	statementKey = "leasehold statement" // the number of the current statement in its batch, from 1
-	warningsKey  = "leasehold remarks"   // the *privilegeWarnings that collects the warnings, if any does
+	statementKey   = "leasehold statement"   // the number of the current statement in its batch, from 1
+	warningsKey    = "leasehold remarks"     // the *privilegeWarnings that collects the warnings, if any does
+	unconfirmedKey = "leasehold unconfirmed" // set if a commit of the current batch has not waited for the synchronous standby
 )
 
 // privilegeWarnings counts the server's warnings about privileges. Each object causes one.
@@ -40,6 +41,12 @@ func (r *privilegeWarnings) listen(conn *pgconn.PgConn) (stop func()) {
 
 // onNotice is called by the driver for every notice of the server. It counts a warning about privileges if somebody listens for them.
 func onNotice(conn *pgconn.PgConn, n *pgconn.Notice) {
+	// This warning has no code of its own, and its text may be translated.
+	if n.Routine == "SyncRepWaitForLSN" && n.SeverityUnlocalized == "WARNING" {
+		conn.CustomData()[unconfirmedKey] = true
+		return
+	}
+
 	r, ok := conn.CustomData()[warningsKey].(*privilegeWarnings)
 	if !ok || (n.Code != privilegeNotGranted && n.Code != privilegeNotRevoked) {
 		return
