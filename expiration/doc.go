@@ -34,8 +34,8 @@
 //     retries. Among first attempts, those of a role that was just throttled go last. The less urgent leases still get turns (see Streaks).
 //   - When many leases wait at a backend.Disabler, their credentials are disabled in batches first. A batch has its own claim and
 //     takes the mount's next free slot. Whatever its result, the leases stay due, and neither they nor the breaker count it.
-//   - At a backend.BatchDestroyer without a rate and with more than one slot, further batches then destroy what they can, one at a time.
-//     Lock-outs go on beside them. Each lease still gets its attempt, and only that ends it.
+//   - At a backend.BatchDestroyer without a rate, further batches then destroy what they can, one at a time. They begin only where
+//     lock-outs can go on beside them. Each lease still gets its attempt, and only that ends it.
 //   - A lease whose credential cannot be ended (lease.Warning.StillValid) fails no attempt. It gets one more when it expires.
 //   - No lease of a frozen mount is claimed until the mount is thawed or the freeze ends.
 //   - While the state is held after a restore, no lease is expired, swept or claimed (S23).

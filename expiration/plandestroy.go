@@ -6,7 +6,7 @@ import (
 )
 
 // Ending access is more urgent than cleaning up, so a batch that destroys uses nothing that a lock-out could have to wait for. Such batches
-// have a limit of their own, and take no part in the turns of lock-outs and attempts. A mount has one at a time, and never in its only slot.
+// have a limit of their own, and take no part in the turns of lock-outs and attempts. A mount has one at a time.
 
 const (
 	// MaxDestroyingBatches limits the batches that destroy at the same time, without the reserve of InProgress.DestroyLimit.
@@ -19,6 +19,11 @@ const (
 // only if the mount gets no lock-out now.
 func planDestroyBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, tenant string, s *slots, working []lease.Endpoint) bool {
 	if _, room := usage(busy.DestroyLimit, tenant); room == 0 {
+		return false
+	}
+
+	// Without slots in the pool, an endpoint has a single call at a time, which its next lock-out needs.
+	if s.pool <= 0 {
 		return false
 	}
 

@@ -2,5 +2,5 @@
 // loud team fills one of the limits in docs/internals/sharing.md.
 //
 // It also measures what an auditor's reads of all namespaces cost. Both benchmarks have the build tag manual, and
-// docs/internals/benchmarks.md describes them.
+// docs/internals/benchmarks.md has their results.
 package neighbours
