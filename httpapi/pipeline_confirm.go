@@ -96,8 +96,7 @@ func (p *pipeline) handleConfirmed(c *call) (response, error) {
 		return response{}, confirmErr
 	case outdated && fromStateAlone && c.repeatable(err):
 		// The confirmed state may give another result.
-		c.handler.fieldReader = nil
-		c.handler.nothingProposed = false
+		c.discardResult()
 		return p.handle(c)
 	}
 	return resp, err

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/tokens"
@@ -71,5 +72,23 @@ func TestS6_ARefusalSeesWhatIsCommitted(t *testing.T) {
 		r.Lead()
 		want(t, "nothing to do", r.root("DELETE", "sys/mounts/gone", ""), 204)
 		want(t, "the mount afterwards", r.root("GET", "sys/mounts/gone", ""), 400)
+	})
+}
+
+// TestARepeatedHandlerReportsOnlyItsLastResult: the handler finds no token at first, and revokes it once the state is confirmed.
+func TestARepeatedHandlerReportsOnlyItsLastResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const bearer = "a-token-that-was-chosen-by-its-creator"
+		r := newRig(t)
+		r.lagsBehind(func() {
+			r.NewToken(r.Root(), tokens.Request{ID: bearer, Sudo: true, Policies: []string{"default"}, TTL: time.Hour})
+		})
+
+		got := r.root("POST", "auth/token/revoke", `{"token":"`+bearer+`"}`)
+		want(t, "the revocation", got, 204)
+		want(t, "the token afterwards", r.call("GET", "auth/token/lookup-self", bearer, ""), 403)
+		if count := got.header.Get(client.RevokedHeader); count != "" {
+			t.Errorf("%s: got %q, want no such header", client.RevokedHeader, count)
+		}
 	})
 }

@@ -181,7 +181,7 @@ func (r *responseBudget) read(c *call, handle func(*call) (response, error)) (re
 	}
 
 	// The handler reads its parameters anew, and its response may have another size by now.
-	c.handler.fieldReader = nil
+	c.discardResult()
 	resp, err = r.build(c, handle)
 	if err == nil {
 		c.slots.response.Adjust(resp.size() - size)

@@ -4,6 +4,7 @@ import (
 	"io"
 	"sync/atomic"
 
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -45,9 +46,29 @@ func (p *pipeline) handle(c *call) (response, error) {
 		if !wait.pause(c.ctx, changed) {
 			return resp, err
 		}
+		c.discardResult()
 		if err := p.forward.toLeader(c); err != nil {
 			return response{}, err
 		}
+	}
+}
+
+// discardResult removes what a run of the handler has left in a call and in its headers, because the next run may have another result.
+func (c *call) discardResult() {
+	c.handler.fieldReader = nil
+	c.handler.nothingProposed = false
+	c.handler.coverage = callCoverage{}
+
+	// A call that does not come from a request has no response.
+	if c.w == nil {
+		return
+	}
+
+	for _, name := range [...]string{
+		client.RevokedHeader, client.JobHeader, client.WarningHeader, client.OtherNamespaceHeader, client.NotCoveredHeader,
+		client.MissedHeader, client.UnchangedHeader,
+	} {
+		delete(c.w.Header(), name)
 	}
 }
 

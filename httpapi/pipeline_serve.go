@@ -190,15 +190,8 @@ func (p *pipeline) run(c *call) (response, error) {
 func (p *pipeline) discardAttempt(c *call) {
 	p.audit.recordInterruption(c)
 	p.budget.release(c)
+	c.discardResult()
 	c.perAttempt = perAttempt{}
-
-	// These headers describe the result of the interrupted attempt, which the next one may not have.
-	for _, name := range [...]string{
-		client.RevokedHeader, client.JobHeader, client.WarningHeader, client.OtherNamespaceHeader, client.NotCoveredHeader,
-		client.MissedHeader,
-	} {
-		delete(c.w.Header(), name)
-	}
 }
 
 // attempt decides about a request and calls its handler, or has the leader do that. If the request has taken the last use of its
