@@ -67,6 +67,7 @@
 //	clientcert, proxycert                   the client's certificates
 //	responsebudget, audit                   the memory for responses; audit records
 //	query                                   parameters of the query in a write
+//	notes                                   what a handler reports beside the body of its response
 //	coverage, misdirected                   what an empty result does not cover; names that belong to another namespace
 //	confirm, retry                          around the handler: confirms a result without a log entry; repeats a refused write
 //	safeguards, preview, revocations        parameters that must not be ignored; what a revocation would end; warnings after one

@@ -24,7 +24,7 @@ type callCoverage struct {
 	foundNone bool
 	// waited means that the request succeeds only when the credentials that it has ended are destroyed.
 	waited bool
-	// criteria describe the leases that the request is about; nil unless the handler has called tellCriteria.
+	// criteria describe the leases that the request is about; nil unless the handler or a preview has named them.
 	criteria *lessor.Criteria
 	// leftovers are the credentials that may belong to the tokens of criteria, and are still to be destroyed; nil until they are needed.
 	leftovers *lessor.Leftovers
@@ -40,15 +40,6 @@ type callCoverage struct {
 
 // coversBelow reports whether the request is a read that includes the namespaces below its own.
 func (v *callCoverage) coversBelow() bool { return v.scope != nil && v.scope.ChildNamespaces }
-
-// tellNoneFound records whether a search has found nothing.
-func (c *call) tellNoneFound(none bool) { c.handler.coverage.foundNone = none }
-
-// tellCriteria records which leases a request is about.
-func (c *call) tellCriteria(of lessor.Criteria) { c.handler.coverage.criteria = &of }
-
-// tellOutlasting records the notes of Lessor.Outlasting. A revocation must ask for them first, while its leases are still there.
-func (c *call) tellOutlasting(notes []string) { c.handler.coverage.outlasting = notes }
 
 // explainCoverage adds headers and warnings to the result of a handler that say what the request has not covered. It returns the
 // error of the call: err, or the refusal of a change that has found nothing because it was meant for another namespace.

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/fair"
@@ -149,31 +148,9 @@ func (c handlerCall) Reauthorize() error {
 	return p.authorize.reauthorize(c.call, p.presentTime(c.call))
 }
 
-// These methods implement route.Notes.
-
-func (c handlerCall) Header() http.Header { return c.w.Header() }
+// These methods implement route.Services.
 
 func (c handlerCall) Advise(text string) { c.advise(text) }
-
-func (c handlerCall) TellHint(text string) { c.handler.coverage.hint = text }
-
-func (c handlerCall) TellNothingProposed(nothing bool) { c.handler.nothingProposed = nothing }
-
-func (c handlerCall) TellUnchanged() { c.Header()[client.UnchangedHeader] = []string{"true"} }
-
-func (c handlerCall) TellWaited(waited bool) { c.handler.coverage.waited = waited }
-
-func (c handlerCall) TellCriteria(of lessor.Criteria) { c.tellCriteria(of) }
-
-func (c handlerCall) TellNoneFound(none bool) { c.tellNoneFound(none) }
-
-func (c handlerCall) TellReadsAsComplete() { c.handler.coverage.readsAsComplete = true }
-
-func (c handlerCall) TellNotCovered(text string) { c.tellNotCovered(text) }
-
-func (c handlerCall) TellOutlasting(notes []string) { c.tellOutlasting(notes) }
-
-// These methods implement route.Services.
 
 func (c handlerCall) AtEnd(do func()) { c.atEnd(do) }
 
@@ -182,6 +159,7 @@ func (c handlerCall) BeforeDecoding(bytes int) error { return c.beforeDecoding(b
 func (c handlerCall) Together() *lessor.Batch { return c.together() }
 
 func (c handlerCall) Joined(resp route.Response, err error) {
+	c.takeNotes(&resp, err)
 	c.item.finish(response{Response: resp}, err)
 }
 

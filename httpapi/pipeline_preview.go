@@ -47,9 +47,10 @@ func (p *pipeline) preview(c *call, of lessor.Criteria) (route.Response, error) 
 		c.tellNotCovered(note)
 	}
 
-	c.tellNoneFound(found.Leases == 0)
-	c.tellCriteria(of)
-	c.tellOutlasting(p.lessor.Outlasting(c.ns.ID, of))
+	coverage := &c.handler.coverage
+	coverage.foundNone = found.Leases == 0
+	coverage.criteria = new(of)
+	coverage.outlasting = p.lessor.Outlasting(c.ns.ID, of)
 
 	// Callers take a preview that finds nothing as proof that a revocation is complete. So it must also count the ended leases that the
 	// search does not find, and whose credentials may still work.

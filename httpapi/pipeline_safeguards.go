@@ -45,6 +45,7 @@ func (p *pipeline) perform(c *call) (response, error) {
 		return c.route.own(c)
 	}
 	resp, err := c.route.Serve(c.forHandler())
+	c.takeNotes(&resp, err)
 	return response{Response: resp}, err
 }
 

@@ -153,7 +153,7 @@ func (h *namespaceHandlers) patchNamespace(c route.Call) (route.Response, error)
 // deleteNamespace serves sys/namespaces/:path with DELETE. When it returns, nothing in the namespace can be used any more.
 // The bodies are those of OpenBao, whose client treats an empty response as an error.
 func (h *namespaceHandlers) deleteNamespace(c route.Call) (route.Response, error) {
-	c.TellOutlasting(h.lessor.OutlastingNamespace(c.Namespace().Path + strings.Trim(c.Captured(), "/") + "/"))
+	notes := &route.Notes{Outlasting: h.lessor.OutlastingNamespace(c.Namespace().Path + strings.Trim(c.Captured(), "/") + "/")}
 	job, err := h.namespaces.Delete(c.Context(), c.Namespace().ID, c.Captured())
 	if err != nil {
 		return route.Response{}, err
@@ -161,11 +161,13 @@ func (h *namespaceHandlers) deleteNamespace(c route.Call) (route.Response, error
 
 	// There is no job if the namespace does not exist.
 	if job == 0 {
-		c.TellNothingProposed(true)
-		return route.Response{Enveloped: true, Warnings: []string{"requested namespace does not exist"}, MountType: route.SystemType}, nil
+		notes.NothingProposed = true
+		warnings := []string{"requested namespace does not exist"}
+		return route.Response{Enveloped: true, Warnings: warnings, MountType: route.SystemType, Notes: notes}, nil
 	}
 
 	resp := route.Accepted(job)
+	resp.Notes = notes
 	resp.Data, resp.MountType = map[string]any{"status": "in-progress"}, route.SystemType
 	return resp, nil
 }

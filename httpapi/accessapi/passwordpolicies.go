@@ -86,7 +86,7 @@ func (h *passwordPolicyHandlers) writePasswordPolicy(c route.Call) (route.Respon
 // deletePasswordPolicy serves sys/policies/password/:name with DELETE.
 func (h *passwordPolicyHandlers) deletePasswordPolicy(c route.Call) (route.Response, error) {
 	exists := func(v *fsm.View) bool { return v.PasswordPolicy(c.Namespace().ID, c.Captured()) != nil }
-	return route.Remove(c, h.state, exists, func() error { return h.policies.DeletePassword(c.Context(), c.Namespace().ID, c.Captured()) })
+	return route.Remove(h.state, exists, func() error { return h.policies.DeletePassword(c.Context(), c.Namespace().ID, c.Captured()) })
 }
 
 // checkPasswordPolicy is the column Check for password policies.

@@ -280,7 +280,7 @@ func canonicalPolicy(text string) string {
 // deletePolicy serves sys/policies/acl/:name and sys/policy/:name with DELETE.
 func (h *policyHandlers) deletePolicy(c route.Call) (route.Response, error) {
 	exists := func(v *fsm.View) bool { return v.Policy(c.Namespace().ID, strings.ToLower(c.Captured())) != nil }
-	return route.Remove(c, h.state, exists, func() error { return h.policies.Delete(c.Context(), c.Namespace().ID, c.Captured()) })
+	return route.Remove(h.state, exists, func() error { return h.policies.Delete(c.Context(), c.Namespace().ID, c.Captured()) })
 }
 
 // checkPolicy is the column Check for policies.

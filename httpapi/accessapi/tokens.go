@@ -2,6 +2,7 @@ package accessapi
 
 import (
 	"log/slog"
+	"net/http"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
@@ -296,11 +297,19 @@ func (h *tokenHandlers) renewAccessor(c route.Call) (route.Response, error) {
 // revoke revokes a token. Its leases end at once, and so do its children unless orphanChildren is set. The response does not wait until
 // their credentials are destroyed, and names the job for that in a header.
 func (h *tokenHandlers) revoke(c route.Call, hash string, orphanChildren bool) (route.Response, error) {
-	c.TellOutlasting(h.lessor.OutlastingToken(hash, !orphanChildren))
+	notes := &route.Notes{Outlasting: h.lessor.OutlastingToken(hash, !orphanChildren)}
 	job, err := h.tokens.Revoke(c.Context(), c.Earlier(), hash, orphanChildren)
-	resp := route.NoContent
-	resp.Job = job
-	return resp, err
+	if err != nil {
+		return route.Response{}, err
+	}
+	return route.Response{Status: http.StatusNoContent, Job: job, Notes: notes}, nil
+}
+
+// noneRevoked returns the notes for the revocation of a token that is not valid. of selects the leases that it could have had.
+func noneRevoked(of lessor.Criteria) *route.Notes {
+	notes := &route.Notes{NothingProposed: true, Criteria: &of}
+	notes.CountRevoked(0, nil)
+	return notes
 }
 
 // revokeSelf serves auth/token/revoke-self.
@@ -332,12 +341,8 @@ func (h *tokenHandlers) revokeByBearer(c route.Call, orphanChildren bool) (route
 
 	// Revoking a token that is not valid succeeds, and a header says that nothing was revoked.
 	if !ok {
-		c.TellNothingProposed(true)
-		route.TellNoneRevoked(c)
-
 		// The secret does not tell which token it was, so the request counts as one about all tokens.
-		c.TellCriteria(lessor.Criteria{Prefix: "auth"})
-		return route.NoContent, nil
+		return route.Response{Status: http.StatusNoContent, Notes: noneRevoked(lessor.Criteria{Prefix: "auth"})}, nil
 	}
 	return h.revoke(c, d.token.Hash, orphanChildren)
 }
@@ -355,10 +360,12 @@ func (h *tokenHandlers) revokeAccessor(c route.Call) (route.Response, error) {
 			return route.Response{}, err
 		}
 
-		c.TellNothingProposed(true)
-		route.TellNoneRevoked(c)
-		c.TellCriteria(lessor.Criteria{Accessor: c.Reader().String("accessor")})
-		return route.Response{Enveloped: true, Warnings: []string{"No token found with this accessor"}, MountType: route.TokenType}, nil
+		return route.Response{
+			Enveloped: true,
+			Warnings:  []string{"No token found with this accessor"},
+			MountType: route.TokenType,
+			Notes:     noneRevoked(lessor.Criteria{Accessor: c.Reader().String("accessor")}),
+		}, nil
 	}
 	return h.revoke(c, d.token.Hash, false)
 }

@@ -108,7 +108,7 @@ func (h *auditHandlers) disableAudit(c route.Call) (route.Response, error) {
 	exists := func(v *fsm.View) bool {
 		return slices.ContainsFunc(v.AuditDevices(), func(d *fsm.AuditDevice) bool { return d.Path == path })
 	}
-	return route.Remove(c, h.state, exists, func() error { return h.devices.Disable(c.Context(), c.Captured()) })
+	return route.Remove(h.state, exists, func() error { return h.devices.Disable(c.Context(), c.Captured()) })
 }
 
 // auditHash serves sys/audit-hash/:path.

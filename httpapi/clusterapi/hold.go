@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"cmp"
 	"log/slog"
+	"net/http"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
@@ -84,10 +85,8 @@ func (h *holdHandlers) releaseHold(c route.Call) (route.Response, error) {
 
 	// Without a hold there is nothing to propose, so the pipeline has to confirm that this node's state is current.
 	hold := restoreHoldIn(h.state)
-	c.TellNothingProposed(hold == nil)
 	if hold == nil {
-		c.TellUnchanged()
-		return route.NoContent, nil
+		return route.Response{Status: http.StatusNoContent, Notes: &route.Notes{NothingProposed: true, Unchanged: true}}, nil
 	}
 
 	// Two running clusters with the same leases would destroy each other's credentials.

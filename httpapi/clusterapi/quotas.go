@@ -66,7 +66,7 @@ func (h *quotaHandlers) listQuotas(kind fsm.QuotaKind) func(route.Call) (route.R
 func (h *quotaHandlers) removeQuota(kind fsm.QuotaKind) func(route.Call) (route.Response, error) {
 	return func(c route.Call) (route.Response, error) {
 		exists := func(v *fsm.View) bool { return v.Quota(kind, c.Captured()) != nil }
-		return route.Remove(c, h.state, exists, func() error { return h.rules.Delete(c.Context(), kind, c.Captured()) })
+		return route.Remove(h.state, exists, func() error { return h.rules.Delete(c.Context(), kind, c.Captured()) })
 	}
 }
 

@@ -31,8 +31,12 @@ var errNoHistory = &lease.Error{
 var existedAtField = param.Text("existed_at",
 	"Only leases whose credentials existed at this time, or may have. The call fails if the history does not reach back that far.")
 
-var errHistoryOfOthers = route.Denied("existed_at needs all leases that match: " +
-	"that takes read and sudo on sys/leases/search, and list and sudo on sys/leases/lookup and below it")
+// errHistoryOfOthers refuses existed_at to a caller who sees only some of the leases. hint may be "".
+func errHistoryOfOthers(hint string) error {
+	const reason = "existed_at needs all leases that match: " +
+		"that takes read and sudo on sys/leases/search, and list and sudo on sys/leases/lookup and below it"
+	return &lease.Error{Code: lease.Denied, Message: lease.ErrDenied.Message, Details: []string{reason}, Hint: hint}
+}
 
 var historyFields = field.NewTable(param.Duration("duration", "How long the history of a lease is kept."),
 	param.Number("max_bytes", "The maximum memory for the history on each node, in bytes.")).
@@ -122,7 +126,7 @@ func (h *eventHandlers) listHistory(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 	if !allowed {
-		return route.Response{}, errHistoryOfOthers
+		return route.Response{}, errHistoryOfOthers("")
 	}
 
 	covered, err := c.Scope(mayRead)
@@ -152,16 +156,15 @@ func (h *eventHandlers) listHistory(c route.Call) (route.Response, error) {
 			page.Leases = append(page.Leases, e)
 		} else if search.existedAt != 0 {
 			// Earlier pages may have had other leases of this namespace, so it is too late to leave it out.
-			c.TellHint("a rule of the token hides leases in the namespace " + covered.Names[r.Namespace])
-			return route.Response{}, errHistoryOfOthers
+			return route.Response{}, errHistoryOfOthers("a rule of the token hides leases in the namespace " + covered.Names[r.Namespace])
 		}
 	}
 	if next != 0 {
 		page.Next = strconv.FormatUint(next, 10)
 	}
 
-	explainHistory(c, search, len(page.Leases) == 0 && next == 0)
-	return route.Response{Data: page, MountType: route.SystemType}, nil
+	notes := explainHistory(c, search, len(page.Leases) == 0 && next == 0)
+	return route.Response{Data: page, MountType: route.SystemType, Notes: notes}, nil
 }
 
 // readHistoryPosition reads the parameter after. The history goes from new to old, so it names the record before which a page begins.
@@ -178,15 +181,17 @@ func readHistoryPosition(in *field.Reader) (before uint64) {
 	return before
 }
 
-// explainHistory gives hints on what may be the reason for an empty result.
-func explainHistory(c route.Call, search *historySearch, none bool) {
-	c.TellNoneFound(none)
-	explainUsername(c, search.name, none)
+// explainHistory returns notes on what may be the reason for an empty result.
+func explainHistory(c route.Call, search *historySearch, none bool) *route.Notes {
+	notes := &route.Notes{NoneFound: none}
+	explainUsername(c, search.name, notes)
 
 	// A list of several namespaces can be complete for some, and so look complete for all.
 	if search.onlyOwn && (none || len(search.filters) > 1) {
-		c.TellNotCovered("the leases of other tokens were not searched: that needs list and sudo on sys/leases/lookup and below it")
+		notes.NotCovered = append(notes.NotCovered,
+			"the leases of other tokens were not searched: that needs list and sudo on sys/leases/lookup and below it")
 	}
+	return notes
 }
 
 // readHistoryConfig serves sys/leases/history/config.

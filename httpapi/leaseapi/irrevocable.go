@@ -60,10 +60,10 @@ func (h *leaseHandlers) countLeases(c route.Call) (route.Response, error) {
 	}
 
 	total, counts := h.lessor.CountIrrevocable(covered.IDs())
-	c.TellNoneFound(total == 0)
+	notes := &route.Notes{NoneFound: total == 0}
 
 	count := client.LeaseCount{LeaseCount: total, TotalCount: total, Counts: counts, Scope: covered.Scope}
-	return route.Response{Data: count, Warnings: warnIfLeftOut(covered), MountType: route.SystemType}, nil
+	return route.Response{Data: count, Warnings: warnIfLeftOut(covered), MountType: route.SystemType, Notes: notes}, nil
 }
 
 // defaultIrrevocable is the default limit for a list of irrevocable leases.
@@ -86,7 +86,7 @@ func (h *leaseHandlers) listIrrevocable(c route.Call) (route.Response, error) {
 	}
 
 	found, total := h.lessor.Irrevocable(covered.IDs(), limit)
-	c.TellNoneFound(total == 0)
+	notes := &route.Notes{NoneFound: total == 0}
 
 	page := client.IrrevocableList{
 		LeaseCount: len(found), TotalCount: total, Leases: make([]client.IrrevocableLease, 0, len(found)), Scope: covered.Scope,
@@ -109,7 +109,7 @@ func (h *leaseHandlers) listIrrevocable(c route.Call) (route.Response, error) {
 	if len(found) < total {
 		warnings = append(warnings, fmt.Sprintf(listCut, len(found), total))
 	}
-	return route.Response{Data: page, Warnings: warnings, MountType: route.SystemType}, nil
+	return route.Response{Data: page, Warnings: warnings, MountType: route.SystemType, Notes: notes}, nil
 }
 
 // irrevocableLimit parses the limit of a list. For "none" it returns 0, which means no limit.

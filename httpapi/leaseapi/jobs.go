@@ -34,8 +34,7 @@ func (h *leaseHandlers) listJobs(c route.Call) (route.Response, error) {
 	for _, j := range jobsOf(c.Namespace().ID, limit) {
 		list.Jobs = append(list.Jobs, describeJob(j))
 	}
-	c.TellNoneFound(len(list.Jobs) == 0)
-	return route.Response{Data: list, MountType: route.SystemType}, nil
+	return route.Response{Data: list, MountType: route.SystemType, Notes: &route.Notes{NoneFound: len(list.Jobs) == 0}}, nil
 }
 
 // jobID returns the ID of the job that the path names.

@@ -111,8 +111,7 @@ func (h *leaseHandlers) listLeases(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 	if len(keys) == 0 {
-		c.TellNoneFound(after == "")
-		return route.Response{}, route.ErrNoData
+		return route.Response{Notes: &route.Notes{NoneFound: after == ""}}, route.ErrNoData
 	}
 
 	page := client.LeaseList{KeyList: client.KeyList{Keys: keys}}
@@ -211,21 +210,34 @@ func (h *leaseHandlers) revokeLease(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	c.TellOutlasting(h.lessor.OutlastingLease(c.Namespace().ID, c.LeaseID()))
+	outlasting := h.lessor.OutlastingLease(c.Namespace().ID, c.LeaseID())
 
 	// An item of a batch that does not wait for its target joins the commands that are proposed together.
 	if together := c.Together(); together != nil && !sync {
-		then := func(job uint64, err error) { c.Joined(route.Revoked(c, job, false, err)) }
-		together.Revoke(c.Context(), c.Token().Hash, c.Namespace().ID, c.LeaseID(), then)
+		joinRevocation(c, together, outlasting)
 		return route.Response{}, route.ErrJoined
 	}
 
 	r, err := h.lessor.RevokeLease(c.Context(), c.Earlier(), c.Token().Hash, c.Namespace().ID, c.LeaseID(), sync)
+
+	notes := &route.Notes{Outlasting: outlasting}
+	notes.CountRevoked(r.Leases, err)
 	if strings.HasPrefix(c.LeaseID(), route.AuthPrefix) {
-		c.TellCriteria(lessor.Criteria{Prefix: c.LeaseID()})
+		notes.Criteria = &lessor.Criteria{Prefix: c.LeaseID()}
 	}
-	route.TellRevoked(c, r, err)
-	return route.Revoked(c, r.Job, sync, err)
+	return route.Revoked(r.Job, sync, notes), err
+}
+
+// joinRevocation adds the revocation of the call's lease to the commands of its batch.
+func joinRevocation(c route.Call, together *lessor.Batch, outlasting []string) {
+	// Few of a batch's thousands of items have anything to note, and the others need no memory for it.
+	var notes *route.Notes
+	if len(outlasting) > 0 {
+		notes = &route.Notes{Outlasting: outlasting}
+	}
+
+	then := func(job uint64, err error) { c.Joined(route.Revoked(job, false, notes), err) }
+	together.Revoke(c.Context(), c.Token().Hash, c.Namespace().ID, c.LeaseID(), then)
 }
 
 // revocable returns an error if the revocation of a single lease would succeed, and yet miss the lease that its caller means.
@@ -278,20 +290,22 @@ func (h *leaseHandlers) revokePrefix(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, lessor.Criteria{Prefix: c.Captured()}))
-	r, err := h.lessor.RevokePrefix(c.Context(), c.Namespace().ID, c.Captured(), lessor.PrefixOptions{Sync: sync, Earlier: c.Earlier()})
-	c.TellCriteria(lessor.Criteria{Prefix: c.Captured()})
-	route.TellRevoked(c, r, err)
-	return route.Revoked(c, r.Job, sync, err)
+	return h.revokeCaptured(c, lessor.PrefixOptions{Sync: sync, Earlier: c.Earlier()})
 }
 
 // revokeForce serves sys/leases/revoke-force, which always waits.
 func (h *leaseHandlers) revokeForce(c route.Call) (route.Response, error) {
-	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, lessor.Criteria{Prefix: c.Captured()}))
-	r, err := h.lessor.RevokePrefix(c.Context(), c.Namespace().ID, c.Captured(), lessor.PrefixOptions{Force: true, Earlier: c.Earlier()})
-	c.TellCriteria(lessor.Criteria{Prefix: c.Captured()})
-	route.TellRevoked(c, r, err)
-	return route.Revoked(c, r.Job, true, err)
+	return h.revokeCaptured(c, lessor.PrefixOptions{Force: true, Earlier: c.Earlier()})
+}
+
+// revokeCaptured revokes the leases below the prefix in the path.
+func (h *leaseHandlers) revokeCaptured(c route.Call, how lessor.PrefixOptions) (route.Response, error) {
+	of := lessor.Criteria{Prefix: c.Captured()}
+	notes := &route.Notes{Criteria: &of, Outlasting: h.lessor.Outlasting(c.Namespace().ID, of)}
+
+	r, err := h.lessor.RevokePrefix(c.Context(), c.Namespace().ID, c.Captured(), how)
+	notes.CountRevoked(r.Leases, err)
+	return route.Revoked(r.Job, how.Sync || how.Force, notes), err
 }
 
 // tidyStarted is Vault's text, unchanged because scripts may look for it.

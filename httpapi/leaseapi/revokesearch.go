@@ -38,31 +38,27 @@ func (h *leaseHandlers) revokeFound(c route.Call) (route.Response, error) {
 	}
 
 	how.CoversOrphansIn = c.CheckOrphansIn
-	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, k))
+	notes := &route.Notes{Criteria: &k, Outlasting: h.lessor.Outlasting(c.Namespace().ID, k)}
 	left := h.lessor.LeftToHolder(c.Namespace().ID, k)
 	job, err := h.lessor.RevokeFound(c.Context(), c.Namespace().ID, k, displayOf(k), how)
-	c.TellCriteria(k)
 
 	if err == nil && h.lessor.FoundNothing(c.Context(), c.Namespace().ID, k, job) {
-		route.TellNoneRevoked(c)
+		notes.CountRevoked(0, nil)
 	}
 
 	if job != 0 {
-		h.tellLeftToHolder(c, k, left)
+		notes.NotCovered = append(left, h.orphansLeft(c, k)...)
 	}
-	return route.Revoked(c, job, how.Sync, err)
+	return route.Revoked(job, how.Sync, notes), err
 }
 
-// tellLeftToHolder says what a revocation has left to its holder. notes are those of Lessor.LeftToHolder.
-func (h *leaseHandlers) tellLeftToHolder(c route.Call, k lessor.Criteria, notes []string) {
-	for _, note := range notes {
-		c.TellNotCovered(note)
-	}
-
+// orphansLeft returns a note if a revocation may have left orphan tokens to their holder.
+func (h *leaseHandlers) orphansLeft(c route.Call, k lessor.Criteria) []string {
 	// Even a revocation that includes orphans misses one that is created at the same moment, in a namespace that had none.
-	if h.lessor.MayHaveOrphans(c.Context(), c.Namespace().ID, k) {
-		c.TellNotCovered("orphan tokens of this holder stay valid, with their leases: a preview lists them, and -include-orphans ends them")
+	if !h.lessor.MayHaveOrphans(c.Context(), c.Namespace().ID, k) {
+		return nil
 	}
+	return []string{"orphan tokens of this holder stay valid, with their leases: a preview lists them, and -include-orphans ends them"}
 }
 
 // displayOf describes criteria as the parameters that were given, such as "mount=database role=reader".

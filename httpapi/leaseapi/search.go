@@ -155,7 +155,7 @@ func (h *leaseHandlers) searchLeases(c route.Call) (route.Response, error) {
 	if err != nil {
 		return route.Response{}, err
 	}
-	explainSearch(c, req, len(found.Leases) == 0 && found.Next == "")
+	notes := explainSearch(c, req, len(found.Leases) == 0 && found.Next == "")
 
 	// A short page that has a successor means that the search has stopped early.
 	var warnings []string
@@ -167,7 +167,7 @@ func (h *leaseHandlers) searchLeases(c route.Call) (route.Response, error) {
 
 	// The formats with one lease on each line have no envelope, so what it would say goes into headers.
 	if format != "json" {
-		return route.Response{Held: int64(len(found.Leases)) * heldPerLease, Stream: func(w http.ResponseWriter) error {
+		return route.Response{Notes: notes, Held: int64(len(found.Leases)) * heldPerLease, Stream: func(w http.ResponseWriter) error {
 			for _, text := range warnings {
 				w.Header().Add("Warning", `299 - "`+strings.ReplaceAll(lease.Printable(text), `"`, "'")+`"`)
 			}
@@ -181,19 +181,19 @@ func (h *leaseHandlers) searchLeases(c route.Call) (route.Response, error) {
 
 	page := client.FoundLeases{Next: found.Next, Username: username, Scope: covered.Scope}
 	encoded, err := encodeFound(page, fields, leases)
-	return route.Response{Data: encoded, Warnings: warnings, MountType: route.SystemType}, err
+	return route.Response{Data: encoded, Warnings: warnings, MountType: route.SystemType, Notes: notes}, err
 }
 
-// explainSearch records what a search has not covered. none means that it is over, and has found nothing.
-func explainSearch(c route.Call, req lessor.SearchRequest, none bool) {
-	c.TellNoneFound(none)
-	c.TellReadsAsComplete()
-	explainUsername(c, req.Name, none)
+// explainSearch returns notes on what a search has not covered. none means that it is over, and has found nothing.
+func explainSearch(c route.Call, req lessor.SearchRequest, none bool) *route.Notes {
+	notes := &route.Notes{NoneFound: none, ReadsAsComplete: true}
+	explainUsername(c, req.Name, notes)
 
 	// A search by user name finds ended leases too, and is about no token that could have left others.
 	if req.Name.IsZero() {
-		c.TellCriteria(req.Criteria)
+		notes.Criteria = new(req.Criteria)
 	}
+	return notes
 }
 
 // describeFound returns a lease that a search has found, with all fields.

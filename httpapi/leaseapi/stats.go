@@ -49,9 +49,12 @@ func (h *leaseHandlers) leaseStats(c route.Call) (route.Response, error) {
 		out.Mounts = h.mountStats(c, covered)
 	}
 	out.Scope = covered.Scope
-	c.TellNoneFound(out.Total == 0)
-	c.TellReadsAsComplete()
-	return route.Response{Data: out, MountType: route.SystemType}, nil
+
+	notes := &route.Notes{NoneFound: out.Total == 0, ReadsAsComplete: true}
+	if out.Prefix != "" {
+		notes.Criteria = &lessor.Criteria{Prefix: strings.TrimSuffix(out.Prefix, "/")}
+	}
+	return route.Response{Data: out, MountType: route.SystemType, Notes: notes}, nil
 }
 
 // countPaths counts the leases below a prefix, in total and for a page of the segments below it.
@@ -64,9 +67,6 @@ func (h *leaseHandlers) countPaths(c route.Call, covered *route.Scope, prefix, a
 	found, err := h.lessor.Stats(covered.Namespaces, prefix, c.Now(), from, limit)
 	if err != nil {
 		return out, err
-	}
-	if found.Prefix != "" {
-		c.TellCriteria(lessor.Criteria{Prefix: strings.TrimSuffix(found.Prefix, "/")})
 	}
 
 	out = h.describeAll(found)

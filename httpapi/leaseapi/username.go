@@ -28,12 +28,13 @@ func readUsername(c route.Call) (name string, pattern lease.NamePattern) {
 }
 
 // explainUsername adds a hint to the response to a search by user name, if it has found nothing or may have matched by chance.
-func explainUsername(c route.Call, pattern lease.NamePattern, noneFound bool) {
+func explainUsername(c route.Call, pattern lease.NamePattern, notes *route.Notes) {
 	switch {
 	case pattern.IsZero():
-	case noneFound:
-		c.TellNotCovered(`"leasehold lease search" finds the leases that still exist, and "leasehold lease history" the others. ` +
-			"Both need at least four characters after the name's mark, such as lh-0a1b2c3d-")
+	case notes.NoneFound:
+		notes.NotCovered = append(notes.NotCovered,
+			`"leasehold lease search" finds the leases that still exist, and "leasehold lease history" the others. `+
+				"Both need at least four characters after the name's mark, such as lh-0a1b2c3d-")
 	case pattern.IsAmbiguous():
 		c.Advise("the name seems to be cut short, so a lease may match by chance: compare its role and its times")
 	}

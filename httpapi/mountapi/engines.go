@@ -8,7 +8,6 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/describe"
 	"github.com/leasehold/leasehold/httpapi/route"
@@ -40,12 +39,19 @@ func (h *engineHandlers) handleMount(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	if missed {
-		c.Header().Set(client.MissedHeader, "nothing was deleted: there is nothing of that name")
-	}
 	result = result.WithAdvice(h.adviceOnSlips(c, before))
 	h.adviseOnPolicies(c)
 
+	// The engine's own reason for a miss takes precedence.
+	resp, err := h.engineResponse(c, result)
+	if missed && resp.Notes == nil {
+		resp.Notes = &route.Notes{Missed: "nothing was deleted: there is nothing of that name"}
+	}
+	return resp, err
+}
+
+// engineResponse returns the response with the result of an engine.
+func (h *engineHandlers) engineResponse(c route.Call, result *backend.Response) (route.Response, error) {
 	// An engine returns no result if a read finds nothing, or if a change has nothing to report.
 	if result == nil {
 		if c.Operation() == route.OpRead || c.Operation() == route.OpList {
@@ -56,8 +62,7 @@ func (h *engineHandlers) handleMount(c route.Call) (route.Response, error) {
 	}
 
 	if result.Missed != "" {
-		c.Header().Set(client.MissedHeader, result.Missed)
-		return route.NoContent, nil
+		return route.Response{Status: http.StatusNoContent, Notes: &route.Notes{Missed: result.Missed}}, nil
 	}
 
 	// The read of a lock is completed with its holders, which the state has.

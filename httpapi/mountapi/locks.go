@@ -75,8 +75,7 @@ func (h *lockHandlers) listLocks(c route.Call) (route.Response, error) {
 		page.Locks = append(page.Locks, shown)
 	}
 
-	c.TellNoneFound(len(page.Locks) == 0)
-	return route.Response{Data: page, MountType: route.SystemType}, nil
+	return route.Response{Data: page, MountType: route.SystemType, Notes: &route.Notes{NoneFound: len(page.Locks) == 0}}, nil
 }
 
 // breakLock serves sys/locks/break.
@@ -95,8 +94,7 @@ func (h *lockHandlers) breakLock(c route.Call) (route.Response, error) {
 	if err != nil {
 		return route.Response{}, err
 	}
-	c.TellNoneFound(n == 0)
-	return route.Response{Data: client.LocksBroken{Broken: n}, MountType: route.SystemType}, nil
+	return route.Response{Data: client.LocksBroken{Broken: n}, MountType: route.SystemType, Notes: &route.Notes{NoneFound: n == 0}}, nil
 }
 
 // holders serves the read of a lock below its mount. It responds once the lock's index differs from the one that the caller has seen, or

@@ -127,10 +127,9 @@ func (h *maintenanceHandlers) retryLeases(c route.Call) (route.Response, error) 
 	}
 
 	// If nothing was retried, the result rests on this leader's state, which the pipeline then has to confirm.
-	c.TellNothingProposed(n == 0)
-	c.TellNoneFound(n == 0)
+	notes := &route.Notes{NothingProposed: n == 0, NoneFound: n == 0}
 	return route.Response{Status: 202, Data: client.RetryCount{LeaseCount: n},
-		Warnings: warnings, MountType: route.SystemType}, nil
+		Warnings: warnings, MountType: route.SystemType, Notes: notes}, nil
 }
 
 // freezeMount serves sys/mounts/:path/freeze.
@@ -149,7 +148,7 @@ func (h *maintenanceHandlers) thawMount(c route.Call) (route.Response, error) {
 		m := v.MountOf(c.Namespace().ID, strings.TrimSuffix(c.Captured(), "/")+"/")
 		return m != nil && m.IsFrozen(c.Now())
 	}
-	return route.Remove(c, h.state, frozen, func() error { return h.mounts.Thaw(c.Context(), c.Namespace().ID, c.Captured()) })
+	return route.Remove(h.state, frozen, func() error { return h.mounts.Thaw(c.Context(), c.Namespace().ID, c.Captured()) })
 }
 
 // remount serves sys/remount. The ID of the migration that it returns is that of the job which revokes the mount's leases.
@@ -163,13 +162,13 @@ func (h *maintenanceHandlers) remount(c route.Call) (route.Response, error) {
 		return route.Response{}, lease.Errorf(lease.Invalid, "both 'from' and 'to' path must be specified as a string")
 	}
 
-	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, lessor.Criteria{Prefix: strings.Trim(from, "/")}))
+	notes := &route.Notes{Outlasting: h.lessor.Outlasting(c.Namespace().ID, lessor.Criteria{Prefix: strings.Trim(from, "/")})}
 	job, err := h.mounts.Move(c.Context(), c.Namespace().ID, from, to)
 	if err != nil {
 		return route.Response{}, err
 	}
 	return route.Response{Job: job, Data: client.Migration{ID: strconv.FormatUint(job, 10)}, TopLevel: true,
-		MountType: route.SystemType}, nil
+		MountType: route.SystemType, Notes: notes}, nil
 }
 
 // remountStatus serves sys/remount/status/:id.

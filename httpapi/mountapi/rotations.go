@@ -77,8 +77,7 @@ func (h *rotationHandlers) listRotations(c route.Call) (route.Response, error) {
 		}
 	}
 
-	c.TellNoneFound(len(page.Accounts) == 0)
-	return route.Response{Data: page, MountType: route.SystemType}, nil
+	return route.Response{Data: page, MountType: route.SystemType, Notes: &route.Notes{NoneFound: len(page.Accounts) == 0}}, nil
 }
 
 // describeRotated returns an account as responses show it. exists is false if it has been deleted since it was listed. An account that

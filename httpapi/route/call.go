@@ -22,7 +22,6 @@ import (
 type Call interface {
 	Request
 	Caller
-	Notes
 	Services
 }
 
@@ -116,35 +115,10 @@ type Caller interface {
 	Reauthorize() error
 }
 
-// Notes is what a handler tells the pipeline beside its response. The pipeline derives headers, warnings and hints from it.
-type Notes interface {
-	// Header has the headers of the response.
-	Header() http.Header
-	// Advise adds a warning to a header. Unlike a warning in the body, that leaves a 204 as it is, on which programs rely.
-	Advise(text string)
-	// TellHint sets the advice for an error that has no hint of its own.
-	TellHint(text string)
-
-	// TellNothingProposed records whether the handler has put nothing into the log, so that the leader's state has to be confirmed.
-	TellNothingProposed(nothing bool)
-	// TellUnchanged marks the response as one that found nothing to do.
-	TellUnchanged()
-	// TellWaited records whether a revocation has waited for its result.
-	TellWaited(waited bool)
-
-	// TellCriteria records which leases the request is about, and TellNoneFound whether it has found none.
-	TellCriteria(of lessor.Criteria)
-	TellNoneFound(none bool)
-	// TellReadsAsComplete records that the result is a list or a count of leases, which must always say if it leaves namespaces out.
-	TellReadsAsComplete()
-	// TellNotCovered adds a text to the header that lists what the result does not cover.
-	TellNotCovered(text string)
-	// TellOutlasting records the notes of Lessor.Outlasting. A revocation must ask for them first, while its leases are still there.
-	TellOutlasting(notes []string)
-}
-
 // Services are the parts of the pipeline that a handler uses while it runs.
 type Services interface {
+	// Advise adds a warning to a header. Unlike a warning in the body, that leaves a 204 as it is, on which programs rely.
+	Advise(text string)
 	// AtEnd registers a function that runs when the request is over, whatever happens to the response.
 	AtEnd(do func())
 	// BeforeDecoding waits for a turn of the processor if a stored value of this size is large, and the call is a read.

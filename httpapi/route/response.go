@@ -2,34 +2,32 @@ package route
 
 import (
 	"net/http"
-	"strconv"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lessor"
 )
 
-// Response is the result of a handler.
+// Response is the result of a handler. If the handler fails, only Job and Notes count.
 type Response struct {
 	Status int // the HTTP status; 0 means 200 with a body and 204 without one
 
 	// These are the fields of the envelope, in the form of client.Envelope.
 	Data           any
 	LeaseID        string
-	Renewable      bool
 	LeaseDuration  int64  // in seconds
 	TokenTTL       *int64 // how long the lease's token can live, in seconds; nil unless it ends before the lease
 	TokenExpiresIn *int64 // how soon the token of a new lease must be renewed, in seconds; nil unless that is soon
 	Warnings       []string
 	Auth           *client.Auth
 	MountType      string
+	Renewable      bool
 
-	// Accessor identifies a secret in the data, for the description of the response if it is wrapped.
-	Accessor string
 	// TopLevel means that the keys of the data are also at the top level, as on a few of Vault's paths.
 	TopLevel bool
 	// Enveloped means that there is an envelope even if all of it is empty.
 	Enveloped bool
+	// Accessor identifies a secret in the data, for the description of the response if it is wrapped.
+	Accessor string
 
 	// Each of these replaces the envelope.
 	Unenveloped any                               // a value to encode as it is
@@ -39,6 +37,8 @@ type Response struct {
 	Held int64
 	// Job is the ID of the revocation job that the request has started, which is sent in a header; 0 if there is none.
 	Job uint64
+	// Notes is nil for most responses. It is a pointer because responses are copied, and each item of a batch keeps one.
+	Notes *Notes
 
 	// These say what happens if the response cannot be encoded, wrapped or recorded. A connection that breaks revokes nothing.
 
@@ -73,44 +73,24 @@ func NoContentOrWarnings(warnings []string) Response {
 
 // Remove serves a request that removes something by calling do, and tells the caller in a header if it was not there. The status cannot
 // show that, because Vault's clients expect success.
-func Remove(c Call, state *fsm.State, exists func(*fsm.View) bool, do func() error) (Response, error) {
+func Remove(state *fsm.State, exists func(*fsm.View) bool, do func() error) (Response, error) {
 	var there bool
 	state.Read(func(v *fsm.View) { there = exists(v) })
 
 	// The removal runs even if the state has nothing to remove, since only the log decides what exists.
-	err := do()
-	if err == nil && !there {
-		c.TellUnchanged()
-	}
-	return NoContent, err
-}
-
-// Revoked returns the response to a revocation: 204 if the call has waited for its job, otherwise 202.
-func Revoked(c Call, job uint64, waited bool, err error) (Response, error) {
-	if err != nil {
-		// The job goes on after a wait that has failed, so the error names it too.
-		if job != 0 {
-			c.Header()[client.JobHeader] = []string{strconv.FormatUint(job, 10)}
-		}
+	if err := do(); err != nil {
 		return Response{}, err
 	}
+	return Response{Status: http.StatusNoContent, Notes: &Notes{Unchanged: !there}}, nil
+}
 
-	c.TellWaited(waited)
+// Revoked returns the response to a revocation: 204 if the call has waited for its job, otherwise 202. notes may be nil. A job goes on
+// after a wait that has failed, so the response is also for a revocation with an error.
+func Revoked(job uint64, waited bool, notes *Notes) Response {
 	resp := Accepted(job)
+	resp.Notes = notes
 	if waited {
 		resp.Status = http.StatusNoContent
 	}
-	return resp, nil
+	return resp
 }
-
-// TellRevoked adds the number of revoked leases to the response. The status cannot show that there were none, because Vault's
-// clients expect success.
-func TellRevoked(c Call, r lessor.Revoked, err error) {
-	if err == nil || r.Leases != 0 {
-		c.Header()[client.RevokedHeader] = []string{strconv.Itoa(r.Leases)}
-	}
-	c.TellNoneFound(err == nil && r.Leases == 0)
-}
-
-// TellNoneRevoked adds to the response that no lease was revoked. It is for revocations that know their number of leases only if it is 0.
-func TellNoneRevoked(c Call) { TellRevoked(c, lessor.Revoked{}, nil) }
