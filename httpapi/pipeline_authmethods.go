@@ -9,12 +9,7 @@ import (
 )
 
 // mountPath returns the path of the mount that a call is about. Below sys/auth it is that of an auth method.
-func (s *resource) mountPath() string {
-	if strings.HasPrefix(s.route.Path, "sys/auth/") {
-		return route.AuthPrefix + s.captured
-	}
-	return s.captured
-}
+func (s *resource) mountPath() string { return route.MountPath(s.route.Path, s.captured) }
 
 // isAboutAuthMethod reports whether the call is about an auth method, on any of the possible paths.
 func (s *resource) isAboutAuthMethod() bool {

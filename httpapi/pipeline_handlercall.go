@@ -50,8 +50,6 @@ func (c handlerCall) Captured() string { return c.captured }
 
 func (c handlerCall) LeaseID() string { return c.leaseID }
 
-func (c handlerCall) MountPath() string { return c.mountPath() }
-
 func (c handlerCall) Mount() *lease.Mount { return c.mount }
 
 func (c handlerCall) PathInMount() string { return c.pathInMount }
@@ -64,8 +62,6 @@ func (c handlerCall) IssueRequest() (engines.Request, error) { return c.pipeline
 
 func (c handlerCall) Params() map[string]any { return c.params }
 
-func (c handlerCall) Input() *field.Table { return c.route.Input }
-
 func (c handlerCall) Reader() *field.Reader { return c.reader() }
 
 func (c handlerCall) Query() url.Values { return c.query }
@@ -75,12 +71,6 @@ func (c handlerCall) Now() lease.Time { return c.basis.now }
 func (c handlerCall) IsLeaderless() bool { return c.basis.leaderless }
 
 func (c handlerCall) Earlier() replica.Progress { return c.earlier() }
-
-func (c handlerCall) ReadNames(read func(engines.Names)) { c.engines.ReadNames(c.ns.ID, read) }
-
-func (c handlerCall) Stored(convert func(engines.Names, string) string, name string) string {
-	return c.stored(convert, name)
-}
 
 // These methods implement route.Caller.
 
@@ -122,14 +112,14 @@ func (c handlerCall) Scope(mayRead func() bool) (*route.Scope, error) {
 		return nil, err
 	}
 
-	// The handler gets a copy, because InEachOfScope trusts the list.
-	return &route.Scope{Namespaces: slices.Clone(scope.Namespaces), Names: scope.Names, Scope: scope.Scope}, nil
-}
+	inEach := func(do func(*fsm.Namespace)) error {
+		return c.eachNamespace(scope.Namespaces, func(ns *fsm.Namespace) {
+			c.within(ns, func() { do(ns) })
+		})
+	}
 
-func (c handlerCall) InEachOfScope(do func(*fsm.Namespace)) error {
-	return c.eachNamespace(c.handler.coverage.scope.Namespaces, func(ns *fsm.Namespace) {
-		c.within(ns, func() { do(ns) })
-	})
+	// The handler gets a copy, because inEach trusts the list.
+	return &route.Scope{Namespaces: slices.Clone(scope.Namespaces), Names: scope.Names, Scope: scope.Scope, InEach: inEach}, nil
 }
 
 func (c handlerCall) VisibleNamespaces(allLevels bool) ([]string, error) {

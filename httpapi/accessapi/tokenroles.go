@@ -171,7 +171,7 @@ func (h *tokenHandlers) writeTokenRole(c route.Call) (route.Response, error) {
 	var written tokens.Role
 	err := h.roles.Put(c.Context(), c.Namespace().ID, c.Captured(), func(r *tokens.Role) error {
 		before = describeRole(r)
-		if err := c.Input().RefuseBlanks(before, c.Params()); err != nil {
+		if err := tokenRoleTable.RefuseBlanks(before, c.Params()); err != nil {
 			return err
 		}
 
@@ -183,7 +183,7 @@ func (h *tokenHandlers) writeTokenRole(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	hints.ReportLifted(c, h.log, c.Input(), before, describeRole(&written))
+	hints.ReportLifted(c, h.log, tokenRoleTable, before, describeRole(&written))
 	h.adviseOnRole(c, &written)
 	return route.NoContent, nil
 }

@@ -30,12 +30,13 @@ const (
 
 // eventHandlers serve events and the history of leases.
 type eventHandlers struct {
-	node   Node
-	state  *fsm.State
-	lessor *lessor.Lessor
-	feed   *events.Feed
-	now    func() time.Time
-	log    *slog.Logger
+	node    Node
+	state   *fsm.State
+	lessor  *lessor.Lessor
+	engines *engines.Router
+	feed    *events.Feed
+	now     func() time.Time
+	log     *slog.Logger
 }
 
 // These are the parameters of events and history.
@@ -80,7 +81,7 @@ func (h *eventHandlers) watch(c route.Call) (route.Response, error) {
 	in := c.Reader()
 	s := &eventStream{h: h, viewer: h.viewer(c), types: make(map[string]bool)}
 	s.readTypes(in)
-	s.filter = readEventFilter(c, false)
+	s.filter = h.readEventFilter(c, false)
 
 	// An Ahead of 0 tells the feed not to look for expiring leases.
 	s.options.Ahead = in.Duration("ahead")
@@ -168,7 +169,7 @@ func (s *eventStream) readTypes(in *field.Reader) {
 }
 
 // readEventFilter reads the parameters that select leases. across means that the call covers the namespaces below too.
-func readEventFilter(c route.Call, across bool) events.Filter {
+func (h *eventHandlers) readEventFilter(c route.Call, across bool) events.Filter {
 	in := c.Reader()
 	f := events.Filter{Prefix: in.String("prefix"), Mount: in.String("mount"), Role: in.String("role"), Accessor: in.String("accessor"),
 		DisplayName: in.String("display_name"), Auth: in.String("auth"), AuthRole: in.String("auth_role")}
@@ -180,7 +181,7 @@ func readEventFilter(c route.Call, across bool) events.Filter {
 	}
 
 	// The names are converted to the spelling in which the records have them.
-	c.ReadNames(func(n engines.Names) {
+	h.engines.ReadNames(c.Namespace().ID, func(n engines.Names) {
 		f.Prefix, f.Mount = n.Prefix(f.Prefix), n.MountPath(f.Mount)
 
 		// As in a search of one namespace, the path of one of its auth methods means that method, and no other with this path above.

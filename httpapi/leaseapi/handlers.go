@@ -36,7 +36,7 @@ func New(state *fsm.State, core *core.Core, log *slog.Logger, node Node, now fun
 	h := Handlers{
 		leases: &leaseHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID(), targets: targets},
 		own:    &ownHandlers{state: state, lessor: core.Lessor, engines: core.Router},
-		events: &eventHandlers{node: node, state: state, lessor: core.Lessor, now: now, log: log},
+		events: &eventHandlers{node: node, state: state, lessor: core.Lessor, engines: core.Router, now: now, log: log},
 	}
 
 	h.events.feed = events.New(state, h.events.logTime)

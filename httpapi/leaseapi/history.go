@@ -87,7 +87,7 @@ type historySearch struct {
 
 // cover adds the call's namespace to a search. It returns false if the caller may not make this search there.
 func (s *historySearch) cover(c route.Call, viewer *viewer) bool {
-	filter := readEventFilter(c, c.Reader().Bool("include_child_namespaces", false))
+	filter := viewer.h.readEventFilter(c, c.Reader().Bool("include_child_namespaces", false))
 	filter.Name, filter.ExistedAt = s.name, s.existedAt
 
 	switch {

@@ -80,7 +80,7 @@ func (h *ownHandlers) listOffers(c route.Call) (route.Response, error) {
 	}
 
 	list := &offerList{Offers: client.Offers{Credentials: []client.Offer{}, Scope: covered.Scope}}
-	if err := c.InEachOfScope(func(ns *fsm.Namespace) { h.addOffers(c, list, only, covered.Label(ns.ID)) }); err != nil {
+	if err := covered.InEach(func(ns *fsm.Namespace) { h.addOffers(c, list, only, covered.Label(ns.ID)) }); err != nil {
 		return route.Response{}, err
 	}
 

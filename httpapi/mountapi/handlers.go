@@ -26,10 +26,12 @@ func New(state *fsm.State, core *core.Core, log *slog.Logger, now func() lease.T
 	locks := &lockHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, now: now}
 
 	return Handlers{
-		mounts:      &mountHandlers{state: state, mounts: core.Mounts, lessor: core.Lessor, targets: targets, log: log},
-		engines:     &engineHandlers{engines: core.Router, lessor: core.Lessor, tokens: core.Tokens, state: state, locks: locks, log: log},
-		locks:       locks,
-		rotations:   &rotationHandlers{loop: core.Periodic},
-		maintenance: &maintenanceHandlers{state: state, lessor: core.Lessor, mounts: core.Mounts, reconciler: core.Reconciler},
+		mounts:    &mountHandlers{state: state, mounts: core.Mounts, lessor: core.Lessor, targets: targets, log: log},
+		engines:   &engineHandlers{engines: core.Router, lessor: core.Lessor, tokens: core.Tokens, state: state, locks: locks, log: log},
+		locks:     locks,
+		rotations: &rotationHandlers{loop: core.Periodic},
+		maintenance: &maintenanceHandlers{
+			state: state, lessor: core.Lessor, engines: core.Router, mounts: core.Mounts, reconciler: core.Reconciler,
+		},
 	}
 }

@@ -24,6 +24,7 @@ import (
 type maintenanceHandlers struct {
 	state      *fsm.State
 	lessor     *lessor.Lessor
+	engines    *engines.Router
 	mounts     *mounts.Table
 	reconciler *reconcile.Reconciler
 }
@@ -39,10 +40,18 @@ var (
 		param.Path("to", "The new path of the mount.")).Named("Remount")
 )
 
+// storedName returns a name as the mounts of the call's namespace store it. convert is the conversion for that kind of name.
+func (h *maintenanceHandlers) storedName(c route.Call, convert func(engines.Names, string) string, name string) string {
+	if name != "" {
+		h.engines.ReadNames(c.Namespace().ID, func(n engines.Names) { name = convert(n, name) })
+	}
+	return name
+}
+
 // reconcile serves sys/leases/reconcile.
 func (h *maintenanceHandlers) reconcile(c route.Call) (route.Response, error) {
 	in := c.Reader()
-	mount, fix := c.Stored(engines.Names.MountPath, in.String("mount")), in.Bool("fix", false)
+	mount, fix := h.storedName(c, engines.Names.MountPath, in.String("mount")), in.Bool("fix", false)
 	if err := in.Err(); err != nil {
 		return route.Response{}, err
 	}
@@ -114,8 +123,8 @@ func shownDifferences(all []backend.Difference) []client.Difference {
 // retryLeases serves sys/leases/retry.
 func (h *maintenanceHandlers) retryLeases(c route.Call) (route.Response, error) {
 	in := c.Reader()
-	req := mounts.RetryRequest{LeaseID: in.String("lease_id"), Prefix: c.Stored(engines.Names.Prefix, in.String("prefix")),
-		Mount: c.Stored(engines.Names.MountPath, in.String("mount")), Error: in.String("error")}
+	req := mounts.RetryRequest{LeaseID: in.String("lease_id"), Prefix: h.storedName(c, engines.Names.Prefix, in.String("prefix")),
+		Mount: h.storedName(c, engines.Names.MountPath, in.String("mount")), Error: in.String("error")}
 	param.RefuseEmpty(c, "nothing was retried", retryFields.Fields()...)
 	if err := in.Err(); err != nil {
 		return route.Response{}, err

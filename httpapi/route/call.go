@@ -46,8 +46,6 @@ type Request interface {
 	Captured() string
 	// LeaseID is the lease that a route with OneLease acts on, as access was checked for it.
 	LeaseID() string
-	// MountPath is the path of the mount that a route below sys/mounts or sys/auth is about.
-	MountPath() string
 
 	// Mount is the mount that serves the path, nil for a path of the route table. PathInMount is the rest of the path.
 	Mount() *lease.Mount
@@ -58,16 +56,12 @@ type Request interface {
 	// IssueRequest is MountRequest for a new lease. It fails if the call may not have one, or if its Idempotency-Key is invalid.
 	IssueRequest() (engines.Request, error)
 
-	// Params are the parameters by name, from the body or the query, as the policies have seen them. Input describes them.
+	// Params are the parameters by name, from the body or the query, as the policies have seen them.
 	Params() map[string]any
-	Input() *field.Table
 	// Reader reads them. All callers share one, and with it the first error.
 	Reader() *field.Reader
 	// Query is nil if the URL has none.
 	Query() url.Values
-	// ReadNames lets read convert names to the spelling in which the mounts of the namespace store them. Stored does that for one name.
-	ReadNames(read func(engines.Names))
-	Stored(convert func(engines.Names, string) string, name string) string
 
 	// Now is the log time for which the response is valid.
 	Now() lease.Time
@@ -102,8 +96,6 @@ type Caller interface {
 	// Scope reads the parameter include_child_namespaces, and returns the namespaces that a read covers: its own and, on request, those
 	// below in which the caller could make the same call. If the handler requires more than its route, mayRead is asked in each too.
 	Scope(mayRead func() bool) (*Scope, error)
-	// InEachOfScope calls do as if the call had been made in each namespace that Scope has returned, unless it runs out of time.
-	InEachOfScope(do func(*fsm.Namespace)) error
 	// CheckOrphansIn returns an error unless the call may cover a holder's orphans in a namespace below.
 	CheckOrphansIn(ns *fsm.Namespace) error
 	// VisibleNamespaces returns the sorted paths of the namespaces directly below, or at all levels, that the caller may list or use.

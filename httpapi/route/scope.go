@@ -13,6 +13,9 @@ type Scope struct {
 	Namespaces []*fsm.Namespace  // sorted by path, so the call's own comes first
 	Names      map[string]string // how results name each of them, by ID
 	client.Scope
+
+	// InEach calls do as if the call had been made in each of the namespaces, unless it runs out of time. Call.Scope sets it.
+	InEach func(do func(*fsm.Namespace)) error
 }
 
 // IDs returns the IDs of the namespaces.
