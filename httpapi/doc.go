@@ -71,7 +71,8 @@
 //	coverage, misdirected                   what an empty result does not cover; names that belong to another namespace
 //	confirm, retry                          around the handler: confirms a result without a log entry; repeats a refused write
 //	safeguards, preview, revocations        parameters that must not be ignored; what a revocation would end; warnings after one
-//	handlercall, mountrequest, cputurns     all that a handler can reach of a call; the request for an engine; turns for decoding
+//	handlercall, services                   what every handler can reach of a call; what the pipeline does for single handlers
+//	mountrequest, cputurns                  the request for an engine; turns for decoding
 //	batch, batchitem, batchresponse         batches, with their row of the route table
 //	batchlimits                             how rate limits count their items
 //	wrapping, cubbyhole                     wrapped responses, with their rows of the route table

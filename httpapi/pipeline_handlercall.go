@@ -11,16 +11,13 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/fair"
-	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor"
-	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
 
-// handlerCall implements route.Call, which says what its methods do. They are all that a handler can reach of a call. It has one field, so
-// making an interface of it allocates nothing.
+// handlerCall implements route.Call, which says what its methods do. It has one field, so making an interface of it allocates nothing.
 type handlerCall struct{ *call }
 
 // forHandler returns a call as its handler sees it.
@@ -49,16 +46,6 @@ func (c handlerCall) Path() string { return c.path }
 func (c handlerCall) Captured() string { return c.captured }
 
 func (c handlerCall) LeaseID() string { return c.leaseID }
-
-func (c handlerCall) Mount() *lease.Mount { return c.mount }
-
-func (c handlerCall) PathInMount() string { return c.pathInMount }
-
-func (c handlerCall) MountRequest() engines.Request { return c.mountRequest() }
-
-func (c handlerCall) ReadOfObject() engines.Request { return c.readOfObject() }
-
-func (c handlerCall) IssueRequest() (engines.Request, error) { return c.pipeline.issueRequest(c.call) }
 
 func (c handlerCall) Params() map[string]any { return c.params }
 
@@ -127,16 +114,6 @@ func (c handlerCall) VisibleNamespaces(allLevels bool) ([]string, error) {
 }
 
 func (c handlerCall) ShownNamespace(id string) string { return c.pipeline.namespaceOfMount(c.call, id) }
-
-func (c handlerCall) Reauthorize() error {
-	p := c.pipeline
-
-	// A node that is out of date may have missed the revocation of the token, or the change that the call has waited for.
-	if health.TooOld(p.consistency.node) {
-		return errTooStale
-	}
-	return p.authorize.reauthorize(c.call, p.presentTime(c.call))
-}
 
 // These methods implement route.Services.
 

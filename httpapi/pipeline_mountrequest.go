@@ -3,7 +3,6 @@ package httpapi
 import (
 	"strconv"
 
-	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -29,13 +28,6 @@ func (c *call) mountRequest() engines.Request {
 		Earlier:    c.earlier(),
 		CreateOnly: c.grant.createOnly,
 	}
-}
-
-// readOfObject returns the request that reads what the call changes.
-func (c *call) readOfObject() engines.Request {
-	read := c.mountRequest()
-	read.Operation, read.Params, read.CreateOnly = backend.Read, nil, false
-	return read
 }
 
 // readKey reads the client's Idempotency-Key and the related headers.

@@ -51,7 +51,7 @@ func (a *authorizer) allowsWriteBack(c *call) bool {
 // object, every field is empty.
 func (a *authorizer) unchangedBy(c *call) func(name string, value any) bool {
 	// The object is read once, through its engine. If that fails, no parameter counts as unchanged.
-	stored, err := a.engines.Handle(c.ctx, c.readOfObject())
+	stored, err := a.engines.Handle(c.ctx, route.ReadOfObject(c.mountRequest()))
 
 	return func(name string, value any) bool {
 		switch {

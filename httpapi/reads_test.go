@@ -96,7 +96,7 @@ func parseSource(t *testing.T) *source {
 			switch d := d.(type) {
 			case *ast.FuncDecl:
 				of := receiver(d)
-				if slices.Contains([]string{"", "call", "handlerCall", "request", "resource"},
+				if slices.Contains([]string{"", "call", "handlerCall", "handlerServices", "request", "resource"},
 					of) || (strings.HasSuffix(of, "Handlers") && of != "Handlers") {
 					s.functions[d.Name.Name] = d
 				}

@@ -75,11 +75,12 @@ func inRoot(rows []route.Row) []route.Row {
 // installRoutes creates the handlers, and gives their rows to the pipeline.
 func (s *Server) installRoutes(cfg *Config) {
 	p := s.pipeline
+	services := handlerServices{pipeline: p}
 	leases := leaseapi.New(cfg.State, cfg.Core, cfg.Log, cfg.Node, cfg.Now)
 	h := &handlers{
 		cluster: clusterapi.New(s.clusterConfig(cfg)),
 		access:  accessapi.New(cfg.State, cfg.Core, cfg.Log, leases.Tidy),
-		mounts:  mountapi.New(cfg.State, cfg.Core, cfg.Log, cfg.Node.Now),
+		mounts:  mountapi.New(cfg.State, cfg.Core, services, cfg.Log, cfg.Node.Now),
 		leases:  leases,
 
 		batch:    &batchHandlers{pipeline: p, lessor: cfg.Core.Lessor, partSize: partSizeFor(cfg.MemoryLimit)},

@@ -13,16 +13,17 @@ import (
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/mounts"
 )
 
 // adviseOnPolicies warns if a role or a user that was just written names policies that do not exist.
-func (h *engineHandlers) adviseOnPolicies(c route.Call) {
-	if c.Operation() != route.OpWrite || !strings.HasPrefix(c.Mount().Path, "auth/") || !c.MayUse("sys/policies/acl", policy.List) {
+func (h *engineHandlers) adviseOnPolicies(c route.Call, req *engines.Request) {
+	if c.Operation() != route.OpWrite || !strings.HasPrefix(req.Mount.Path, "auth/") || !c.MayUse("sys/policies/acl", policy.List) {
 		return
 	}
 
-	fields, _ := h.engines.Fields(c.Mount(), backend.Write, c.PathInMount())
+	fields, _ := h.engines.Fields(req.Mount, backend.Write, req.Path)
 	if fields == nil || fields.Find("token_policies") == nil {
 		return
 	}
@@ -74,22 +75,22 @@ func (h *mountHandlers) adviseOnMount(c route.Call, m *lease.Mount) {
 
 // adviseOnRole warns if a role that was just written sets no TTL and the mount's default is hints.SystemTTL or longer, or if the
 // mount cuts the role's maximum. It does nothing for other requests. warnings are those of the engine, which may have said so already.
-func (h *engineHandlers) adviseOnRole(c route.Call, warnings []string) {
+func (h *engineHandlers) adviseOnRole(c route.Call, req *engines.Request, warnings []string) {
 	if c.Operation() != route.OpWrite {
 		return
 	}
-	role, written := h.engines.WrittenRole(c.Context(), c.MountRequest())
+	role, written := h.engines.WrittenRole(c.Context(), *req)
 	if !written {
 		return
 	}
 
 	// The role sets no TTL, so the mount's default applies. If the engine warns of anything, this advice is left out.
-	if len(warnings) == 0 && !role.Any && c.Mount().Config.WithDefaults().DefaultTTL >= hints.SystemTTL {
+	if len(warnings) == 0 && !role.Any && req.Mount.Config.WithDefaults().DefaultTTL >= hints.SystemTTL {
 		c.Advise(fmt.Sprintf("leases from %s last %d days by default: set a shorter TTL", c.Path(), hints.SystemTTL/(24*time.Hour)))
 	}
 
 	// An engine that has checked the role's maximum itself uses these words in its warning.
 	if !slices.ContainsFunc(warnings, func(text string) bool { return strings.Contains(text, "the mount's limit") }) {
-		hints.AdviseOnMaxTTL(c, c.Mount(), role.Max)
+		hints.AdviseOnMaxTTL(c, req.Mount, role.Max)
 	}
 }

@@ -11,6 +11,12 @@ import (
 	"github.com/leasehold/leasehold/lessor/core"
 )
 
+// Pipeline is what the handlers need from the pipeline beyond route.Call. Each kind of them declares the part that it needs.
+type Pipeline interface {
+	engineRequests
+	reauthorizer
+}
+
 // Handlers are the handlers of this package. The rows of the zero value describe the API, and cannot serve.
 type Handlers struct {
 	mounts      *mountHandlers
@@ -21,13 +27,15 @@ type Handlers struct {
 }
 
 // New gives each kind of handlers what it uses. now returns the present log time.
-func New(state *fsm.State, core *core.Core, log *slog.Logger, now func() lease.Time) Handlers {
+func New(state *fsm.State, core *core.Core, pipeline Pipeline, log *slog.Logger, now func() lease.Time) Handlers {
 	targets := describe.Targets{Engines: core.Router, Calls: core.Calls}
-	locks := &lockHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, now: now}
+	locks := &lockHandlers{pipeline: pipeline, lessor: core.Lessor, barrier: core.Barrier, state: state, now: now}
 
 	return Handlers{
-		mounts:    &mountHandlers{state: state, mounts: core.Mounts, lessor: core.Lessor, targets: targets, log: log},
-		engines:   &engineHandlers{engines: core.Router, lessor: core.Lessor, tokens: core.Tokens, state: state, locks: locks, log: log},
+		mounts: &mountHandlers{state: state, mounts: core.Mounts, lessor: core.Lessor, targets: targets, log: log},
+		engines: &engineHandlers{
+			pipeline: pipeline, engines: core.Router, lessor: core.Lessor, tokens: core.Tokens, state: state, locks: locks, log: log,
+		},
 		locks:     locks,
 		rotations: &rotationHandlers{loop: core.Periodic},
 		maintenance: &maintenanceHandlers{

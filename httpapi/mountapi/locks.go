@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/barrier"
+	"github.com/leasehold/leasehold/lessor/engines"
 )
 
 // These are the limits of a page of sys/locks.
@@ -25,12 +26,19 @@ const (
 	shownWaiters    = 10   // the most waiters that are shown for each lock
 )
 
+// reauthorizer decides whether a call that has waited is still allowed.
+type reauthorizer interface {
+	// Reauthorize checks the token and its policies again. It also fails if this node's state is too old to tell.
+	Reauthorize(route.Call) error
+}
+
 // lockHandlers show and break locks. A held lock is a lease, so it is taken, renewed and released like any other.
 type lockHandlers struct {
-	lessor  *lessor.Lessor
-	barrier *barrier.Barrier
-	state   *fsm.State
-	now     func() lease.Time // returns the present log time
+	pipeline reauthorizer
+	lessor   *lessor.Lessor
+	barrier  *barrier.Barrier
+	state    *fsm.State
+	now      func() lease.Time // returns the present log time
 }
 
 var (
@@ -99,8 +107,8 @@ func (h *lockHandlers) breakLock(c route.Call) (route.Response, error) {
 
 // holders serves the read of a lock below its mount. It responds once the lock's index differs from the one that the caller has seen, or
 // its wait is over.
-func (h *lockHandlers) holders(c route.Call, asked *backend.Holders) (route.Response, error) {
-	path := c.Mount().Path + c.PathInMount()
+func (h *lockHandlers) holders(c route.Call, req *engines.Request, asked *backend.Holders) (route.Response, error) {
+	path := req.Mount.Path + req.Path
 	ctx, cancel := context.WithTimeout(c.Context(), asked.Wait)
 	defer cancel()
 
@@ -113,7 +121,7 @@ func (h *lockHandlers) holders(c route.Call, asked *backend.Holders) (route.Resp
 		if l.Index != asked.Index || ctx.Err() != nil {
 			stop()
 			shown, err := h.describeLock(c, l)
-			return route.Response{Data: shown, MountType: c.Mount().Type}, err
+			return route.Response{Data: shown, MountType: req.Mount.Type}, err
 		}
 
 		// When the wait is over, the lock is read once more, for the response.
@@ -123,7 +131,7 @@ func (h *lockHandlers) holders(c route.Call, asked *backend.Holders) (route.Resp
 		}
 		stop()
 
-		if err := c.Reauthorize(); err != nil {
+		if err := h.pipeline.Reauthorize(c); err != nil {
 			return route.Response{}, err
 		}
 	}

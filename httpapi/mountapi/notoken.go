@@ -15,7 +15,8 @@ func (h *engineHandlers) handleWithoutToken(c route.Call) (route.Response, error
 		return route.Response{}, route.ErrNoNamespace
 	}
 
-	resp, err := h.engines.Handle(c.Context(), c.MountRequest())
+	req := h.pipeline.MountRequest(c)
+	resp, err := h.engines.Handle(c.Context(), req)
 	if err != nil {
 		return route.Response{}, err
 	}
@@ -25,7 +26,7 @@ func (h *engineHandlers) handleWithoutToken(c route.Call) (route.Response, error
 		h.log.Warn("a login was refused", "request_id", c.ID(), "path", c.Path(), "namespace", c.Namespace().Path,
 			"client", c.Addr(), "reason", hints.OneLine(resp.Withheld.Error(), hints.MaxReason))
 	}
-	return route.Response{Enveloped: true, Data: dataOf(resp), Warnings: resp.Warnings, MountType: c.Mount().Type}, nil
+	return route.Response{Enveloped: true, Data: dataOf(resp), Warnings: resp.Warnings, MountType: req.Mount.Type}, nil
 }
 
 // visibleWithoutLogin is the listing_visibility of mounts that the login page shows.

@@ -20,7 +20,7 @@ func (h *engineHandlers) scanMount(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	w := &recursiveList{engines: h.engines, call: c, page: p}
+	w := &recursiveList{engines: h.engines, call: c, start: h.pipeline.MountRequest(c), page: p}
 	if err := w.list(""); err != nil {
 		return route.Response{}, err
 	}
@@ -32,7 +32,7 @@ func (h *engineHandlers) scanMount(c route.Call) (route.Response, error) {
 	}
 
 	resp, err := p.Response(c, keys, more)
-	resp.MountType = c.Mount().Type
+	resp.MountType = w.start.Mount.Type
 	return resp, err
 }
 
@@ -41,6 +41,7 @@ func (h *engineHandlers) scanMount(c route.Call) (route.Response, error) {
 type recursiveList struct {
 	engines *engines.Router
 	call    route.Call
+	start   engines.Request // the list at which the scan begins
 	page    route.Page
 	keys    []string // those found so far, relative to the path of the scan
 	lists   int      // the number of lists that were read
@@ -52,7 +53,7 @@ func (w *recursiveList) full() bool { return w.cut || len(w.keys) > w.page.Limit
 
 // list adds everything below dir, which ends in a slash or is "" for the start of the scan.
 func (w *recursiveList) list(dir string) error {
-	req := w.call.MountRequest()
+	req := w.start
 	req.Path = strings.Trim(req.Path+"/"+dir, "/")
 
 	// The engine returns the folder in pages.

@@ -13,7 +13,6 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor"
-	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
 
@@ -46,15 +45,6 @@ type Request interface {
 	Captured() string
 	// LeaseID is the lease that a route with OneLease acts on, as access was checked for it.
 	LeaseID() string
-
-	// Mount is the mount that serves the path, nil for a path of the route table. PathInMount is the rest of the path.
-	Mount() *lease.Mount
-	PathInMount() string
-	// MountRequest returns such a call in the form that engines take, and ReadOfObject the request that reads what it changes.
-	MountRequest() engines.Request
-	ReadOfObject() engines.Request
-	// IssueRequest is MountRequest for a new lease. It fails if the call may not have one, or if its Idempotency-Key is invalid.
-	IssueRequest() (engines.Request, error)
 
 	// Params are the parameters by name, from the body or the query, as the policies have seen them.
 	Params() map[string]any
@@ -102,9 +92,6 @@ type Caller interface {
 	VisibleNamespaces(allLevels bool) ([]string, error)
 	// ShownNamespace returns the path of a namespace relative to the call's; "" for that itself, and for one that the caller may not see.
 	ShownNamespace(id string) string
-
-	// Reauthorize checks the token and its policies again at the end of a wait. It also fails if this node's state is too old to tell.
-	Reauthorize() error
 }
 
 // Services are the parts of the pipeline that a handler uses while it runs.

@@ -1,0 +1,32 @@
+package httpapi
+
+import (
+	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/lessor/engines"
+)
+
+// handlerServices is what the pipeline does for single handlers. Each package of handlers declares the methods that it needs in its
+// interface Pipeline, which says what they do, and gives each kind of handlers only its own.
+type handlerServices struct{ pipeline *pipeline }
+
+// callOf undoes forHandler. A handler has no other route.Call than the one that it was given.
+func callOf(c route.Call) *call { return c.(handlerCall).call }
+
+// These methods implement mountapi.Pipeline.
+
+func (s handlerServices) MountRequest(c route.Call) engines.Request { return callOf(c).mountRequest() }
+
+func (s handlerServices) IssueRequest(c route.Call) (engines.Request, error) {
+	return s.pipeline.issueRequest(callOf(c))
+}
+
+func (s handlerServices) Reauthorize(c route.Call) error {
+	p := s.pipeline
+
+	// A node that is out of date may have missed the revocation of the token, or the change that the call has waited for.
+	if health.TooOld(p.consistency.node) {
+		return errTooStale
+	}
+	return p.authorize.reauthorize(callOf(c), p.presentTime(callOf(c)))
+}
