@@ -55,8 +55,6 @@ func (c handlerCall) Query() url.Values { return c.query }
 
 func (c handlerCall) Now() lease.Time { return c.basis.now }
 
-func (c handlerCall) IsLeaderless() bool { return c.basis.leaderless }
-
 func (c handlerCall) Earlier() replica.Progress { return c.earlier() }
 
 // These methods implement route.Caller.
@@ -140,7 +138,3 @@ func (c handlerCall) Preview(of lessor.Criteria) (route.Response, error) {
 }
 
 func (c handlerCall) OpenStream() (route.Stream, error) { return c.pipeline.openStream(c.call) }
-
-func (c handlerCall) HandOver(transfer func() error) error {
-	return c.pipeline.forward.gate.runFor(c.call, transfer)
-}

@@ -30,3 +30,11 @@ func (s handlerServices) Reauthorize(c route.Call) error {
 	}
 	return p.authorize.reauthorize(callOf(c), p.presentTime(callOf(c)))
 }
+
+// These methods implement clusterapi.Pipeline.
+
+func (s handlerServices) IsLeaderless(c route.Call) bool { return callOf(c).basis.leaderless }
+
+func (s handlerServices) HandOver(c route.Call, transfer func() error) error {
+	return s.pipeline.forward.gate.runFor(callOf(c), transfer)
+}

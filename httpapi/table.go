@@ -78,7 +78,7 @@ func (s *Server) installRoutes(cfg *Config) {
 	services := handlerServices{pipeline: p}
 	leases := leaseapi.New(cfg.State, cfg.Core, cfg.Log, cfg.Node, cfg.Now)
 	h := &handlers{
-		cluster: clusterapi.New(s.clusterConfig(cfg)),
+		cluster: clusterapi.New(s.clusterConfig(cfg, services)),
 		access:  accessapi.New(cfg.State, cfg.Core, cfg.Log, leases.Tidy),
 		mounts:  mountapi.New(cfg.State, cfg.Core, services, cfg.Log, cfg.Node.Now),
 		leases:  leases,
@@ -98,13 +98,13 @@ func (s *Server) installRoutes(cfg *Config) {
 }
 
 // clusterConfig returns what the handlers for the whole cluster use.
-func (s *Server) clusterConfig(cfg *Config) clusterapi.Config {
+func (s *Server) clusterConfig(cfg *Config, services handlerServices) clusterapi.Config {
 	return clusterapi.Config{
 		Node: cfg.Node, Operator: cfg.Operator, SealKeys: cfg.SealKeys, Inspector: cfg.Inspector,
 		State: cfg.State, Core: cfg.Core, Now: cfg.Now, Log: cfg.Log, Version: cfg.Version, Dialer: cfg.Dialer,
 		Audit: cfg.Audit, RefreshAudit: s.pipeline.audit.refresh,
 		MaxSnapshot: cfg.MaxSnapshot, CheckMemory: cfg.CheckMemory, PreviousDir: cfg.PreviousDir, SnapshotSent: cfg.SnapshotSent,
 		Metrics: cfg.Metrics, Pprof: cfg.Pprof, Health: cfg.Health, Problems: cfg.Problems,
-		Draining: s.draining.Load, HoldsCalls: s.pipeline.forward.elections.holdsCalls, LeadingSince: s.leading.in,
+		Pipeline: services, Draining: s.draining.Load, HoldsCalls: s.pipeline.forward.elections.holdsCalls, LeadingSince: s.leading.in,
 	}
 }

@@ -59,6 +59,7 @@ type Config struct {
 	Health   func() *client.NodeHealth
 	Problems *health.Problems
 
+	Pipeline     Pipeline                                   // takes part in the calls about members
 	Draining     func() bool                                // reports whether the node has begun to shut down
 	HoldsCalls   func() bool                                // reports whether a node without a leader still expects the next one
 	LeadingSince func(term uint64, now time.Time) time.Time // returns when this node's leadership in a term was first noticed
@@ -96,7 +97,7 @@ func New(cfg Config) Handlers {
 			leadingSince: cfg.LeadingSince, draining: cfg.Draining, holdsCalls: cfg.HoldsCalls,
 		},
 		rootTokens: &rootTokenHandlers{core: core, log: cfg.Log},
-		members:    &memberHandlers{node: cfg.Operator, self: cfg.Node.ID()},
+		members:    &memberHandlers{node: cfg.Operator, pipeline: cfg.Pipeline, self: cfg.Node.ID()},
 		gossip:     &gossipHandlers{node: cfg.Operator},
 		join:       &joinHandlers{node: cfg.Operator, dialer: cfg.Dialer, log: cfg.Log},
 		snapshots: &snapshotHandlers{

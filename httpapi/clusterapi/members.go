@@ -36,10 +36,19 @@ type memberNode interface {
 	CreateJoinToken(ctx context.Context, nodeID string, ttl time.Duration) (members.JoinToken, error)
 }
 
+// Pipeline is what the handlers for the members need from the pipeline beyond route.Call.
+type Pipeline interface {
+	// IsLeaderless reports whether this node responds to a call from its own state, because there is no leader.
+	IsLeaderless(route.Call) bool
+	// HandOver calls transfer, which is to make another node the leader, once the other calls that this would break have ended.
+	HandOver(c route.Call, transfer func() error) error
+}
+
 // memberHandlers serve the paths of the cluster's members.
 type memberHandlers struct {
-	node memberNode
-	self string // the ID of this node
+	node     memberNode
+	pipeline Pipeline
+	self     string // the ID of this node
 }
 
 // removePeerInput describes the body of remove-peer in the OpenAPI document.
@@ -67,7 +76,9 @@ func (h *memberHandlers) haStatus(c route.Call) (route.Response, error) {
 	if err != nil {
 		return route.Response{}, err
 	}
-	return route.Response{Data: client.HAStatus{Nodes: nodes, NoLeader: c.IsLeaderless()}, TopLevel: true, MountType: route.SystemType}, nil
+
+	status := client.HAStatus{Nodes: nodes, NoLeader: h.pipeline.IsLeaderless(c)}
+	return route.Response{Data: status, TopLevel: true, MountType: route.SystemType}, nil
 }
 
 // readAutopilot serves sys/storage/raft/autopilot/configuration.
@@ -177,7 +188,7 @@ func (h *memberHandlers) createJoinToken(c route.Call) (route.Response, error) {
 
 // stepDown serves sys/step-down. It is a planned hand-over, which keeps the change of the leader from failing other calls.
 func (h *memberHandlers) stepDown(c route.Call) (route.Response, error) {
-	return route.NoContent, c.HandOver(func() error { return h.node.StepDown(c.Context()) })
+	return route.NoContent, h.pipeline.HandOver(c, func() error { return h.node.StepDown(c.Context()) })
 }
 
 // raftConfiguration serves sys/storage/raft/configuration.
@@ -211,7 +222,7 @@ func (h *memberHandlers) removePeer(c route.Call) (route.Response, error) {
 	// Removing this node makes another one the leader, so it is a planned hand-over.
 	remove := func() error { return h.node.RemovePeer(c.Context(), id) }
 	if id == h.self {
-		return route.NoContent, c.HandOver(remove)
+		return route.NoContent, h.pipeline.HandOver(c, remove)
 	}
 	return route.NoContent, remove()
 }

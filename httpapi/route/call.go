@@ -55,8 +55,6 @@ type Request interface {
 
 	// Now is the log time for which the response is valid.
 	Now() lease.Time
-	// IsLeaderless reports whether this node responds from its own state, because there is no leader.
-	IsLeaderless() bool
 	// Earlier is what earlier attempts of the call have done. The handler of a route with Finish must pass it to its operation.
 	Earlier() replica.Progress
 }
@@ -115,8 +113,6 @@ type Services interface {
 	Preview(of lessor.Criteria) (Response, error)
 	// OpenStream counts the call as a stream without an end, or refuses it.
 	OpenStream() (Stream, error)
-	// HandOver calls transfer, which is to make another node the leader, once the other calls that this would break have ended.
-	HandOver(transfer func() error) error
 }
 
 // Stream is a response without an end. Each write is sent to the client at once.
