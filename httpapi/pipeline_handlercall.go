@@ -65,8 +65,6 @@ func (c handlerCall) Bearer() string { return c.bearer() }
 
 func (c handlerCall) TokenNamespace() route.Namespace { return c.caller.tokenNS }
 
-func (c handlerCall) PathToTokenNamespace() string { return c.caller.pathToTokenNS }
-
 func (c handlerCall) ACL() *policy.ACL { return c.grant.acl }
 
 func (c handlerCall) PolicyPrefix() string { return c.policyPrefix() }
@@ -87,10 +85,6 @@ func (c handlerCall) Capabilities(t *lease.Token, paths []string) (map[string][]
 	return c.pipeline.capabilities(c.call, t, paths)
 }
 
-func (c handlerCall) CheckOrphansIn(ns *fsm.Namespace) error {
-	return c.pipeline.authorize.checkOrphansIn(c.call, ns)
-}
-
 func (c handlerCall) Scope(mayRead func() bool) (*route.Scope, error) {
 	scope, err := c.pipeline.authorize.scopeOf(c.call, mayRead)
 	if err != nil {
@@ -106,12 +100,6 @@ func (c handlerCall) Scope(mayRead func() bool) (*route.Scope, error) {
 	// The handler gets a copy, because inEach trusts the list.
 	return &route.Scope{Namespaces: slices.Clone(scope.Namespaces), Names: scope.Names, Scope: scope.Scope, InEach: inEach}, nil
 }
-
-func (c handlerCall) VisibleNamespaces(allLevels bool) ([]string, error) {
-	return c.pipeline.visibleNamespaces(c.call, allLevels)
-}
-
-func (c handlerCall) ShownNamespace(id string) string { return c.pipeline.namespaceOfMount(c.call, id) }
 
 // These methods implement route.Services.
 
@@ -132,9 +120,3 @@ func (c handlerCall) AwaitCompilation(text string) (*fair.Share, error) {
 	// Writes have a queue of their own, so that they do not hold up the namespace's other requests.
 	return c.pipeline.authorize.acls.admit(c.ctx, lease.Tenant(c.ns.Path), "writes in "+c.ns.ID, workOn(text))
 }
-
-func (c handlerCall) Preview(of lessor.Criteria) (route.Response, error) {
-	return c.pipeline.preview(c.call, of)
-}
-
-func (c handlerCall) OpenStream() (route.Stream, error) { return c.pipeline.openStream(c.call) }

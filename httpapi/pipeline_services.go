@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/engines"
 )
 
@@ -37,4 +39,30 @@ func (s handlerServices) IsLeaderless(c route.Call) bool { return callOf(c).basi
 
 func (s handlerServices) HandOver(c route.Call, transfer func() error) error {
 	return s.pipeline.forward.gate.runFor(callOf(c), transfer)
+}
+
+// These methods implement leaseapi.Pipeline.
+
+func (s handlerServices) Preview(c route.Call, of lessor.Criteria) (route.Response, error) {
+	return s.pipeline.preview(callOf(c), of)
+}
+
+func (s handlerServices) CheckOrphansIn(c route.Call, ns *fsm.Namespace) error {
+	return s.pipeline.authorize.checkOrphansIn(callOf(c), ns)
+}
+
+func (s handlerServices) ShownNamespace(c route.Call, id string) string {
+	return s.pipeline.namespaceOfMount(callOf(c), id)
+}
+
+func (s handlerServices) VisibleNamespaces(c route.Call, allLevels bool) ([]string, error) {
+	return s.pipeline.visibleNamespaces(callOf(c), allLevels)
+}
+
+func (s handlerServices) PathToTokenNamespace(c route.Call) string {
+	return callOf(c).caller.pathToTokenNS
+}
+
+func (s handlerServices) OpenStream(c route.Call) (route.Stream, error) {
+	return s.pipeline.openStream(callOf(c))
 }

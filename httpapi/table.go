@@ -76,7 +76,7 @@ func inRoot(rows []route.Row) []route.Row {
 func (s *Server) installRoutes(cfg *Config) {
 	p := s.pipeline
 	services := handlerServices{pipeline: p}
-	leases := leaseapi.New(cfg.State, cfg.Core, cfg.Log, cfg.Node, cfg.Now)
+	leases := leaseapi.New(cfg.State, cfg.Core, services, cfg.Log, cfg.Node, cfg.Now)
 	h := &handlers{
 		cluster: clusterapi.New(s.clusterConfig(cfg, services)),
 		access:  accessapi.New(cfg.State, cfg.Core, cfg.Log, leases.Tidy),

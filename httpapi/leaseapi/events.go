@@ -28,15 +28,22 @@ const (
 	logTimeMargin = time.Second
 )
 
+// streamOpener limits the responses without an end.
+type streamOpener interface {
+	// OpenStream counts a call as a stream until it ends, or refuses it.
+	OpenStream(route.Call) (route.Stream, error)
+}
+
 // eventHandlers serve events and the history of leases.
 type eventHandlers struct {
-	node    Node
-	state   *fsm.State
-	lessor  *lessor.Lessor
-	engines *engines.Router
-	feed    *events.Feed
-	now     func() time.Time
-	log     *slog.Logger
+	pipeline streamOpener
+	node     Node
+	state    *fsm.State
+	lessor   *lessor.Lessor
+	engines  *engines.Router
+	feed     *events.Feed
+	now      func() time.Time
+	log      *slog.Logger
 }
 
 // These are the parameters of events and history.
@@ -107,7 +114,7 @@ func (h *eventHandlers) watch(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	if s.w, err = c.OpenStream(); err != nil {
+	if s.w, err = h.pipeline.OpenStream(c); err != nil {
 		return route.Response{}, err
 	}
 	return route.Response{Stream: s.run}, nil

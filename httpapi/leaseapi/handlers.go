@@ -23,6 +23,13 @@ type Node interface {
 	health.AgingNode
 }
 
+// Pipeline is what the handlers need from the pipeline beyond route.Call. Each kind of them declares the part that it needs.
+type Pipeline interface {
+	leasePipeline
+	ownPipeline
+	streamOpener
+}
+
 // Handlers are the handlers of this package. The rows of the zero value describe the API, and cannot serve.
 type Handlers struct {
 	leases *leaseHandlers
@@ -31,12 +38,14 @@ type Handlers struct {
 }
 
 // New gives each kind of handlers what it uses. now returns wall time.
-func New(state *fsm.State, core *core.Core, log *slog.Logger, node Node, now func() time.Time) Handlers {
+func New(state *fsm.State, core *core.Core, pipeline Pipeline, log *slog.Logger, node Node, now func() time.Time) Handlers {
 	targets := describe.Targets{Engines: core.Router, Calls: core.Calls}
 	h := Handlers{
-		leases: &leaseHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID(), targets: targets},
-		own:    &ownHandlers{state: state, lessor: core.Lessor, engines: core.Router},
-		events: &eventHandlers{node: node, state: state, lessor: core.Lessor, engines: core.Router, now: now, log: log},
+		leases: &leaseHandlers{
+			pipeline: pipeline, lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID(), targets: targets,
+		},
+		own:    &ownHandlers{pipeline: pipeline, state: state, lessor: core.Lessor, engines: core.Router},
+		events: &eventHandlers{pipeline: pipeline, node: node, state: state, lessor: core.Lessor, engines: core.Router, now: now, log: log},
 	}
 
 	h.events.feed = events.New(state, h.events.logTime)

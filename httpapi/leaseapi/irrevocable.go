@@ -95,7 +95,7 @@ func (h *leaseHandlers) listIrrevocable(c route.Call) (route.Response, error) {
 	for _, l := range found {
 		// The path takes a read of the state and a check of the policies, so it is looked up once for each namespace.
 		if _, known := paths[l.Namespace]; !known {
-			paths[l.Namespace] = c.ShownNamespace(l.Namespace)
+			paths[l.Namespace] = h.pipeline.ShownNamespace(c, l.Namespace)
 		}
 
 		page.Leases = append(page.Leases, client.IrrevocableLease{
@@ -142,7 +142,7 @@ func (h *leaseHandlers) mountHealth(c route.Call, list []lessor.IrrevocableLease
 	health := make(map[string]client.MountHealth)
 	for accessor, m := range mounts {
 		if m != nil && (m.IsFrozen(c.Now()) || m.Down != nil) {
-			health[accessor] = describe.MountHealth(m, c.ShownNamespace(m.Namespace), c.Now())
+			health[accessor] = describe.MountHealth(m, h.pipeline.ShownNamespace(c, m.Namespace), c.Now())
 		}
 	}
 	return health

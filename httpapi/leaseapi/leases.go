@@ -29,13 +29,24 @@ func oneLease(c route.Call) error {
 	return nil
 }
 
+// leasePipeline decides what a call about leases may cover and show in the namespaces below its own.
+type leasePipeline interface {
+	// Preview returns the response that says what a revocation would end.
+	Preview(c route.Call, of lessor.Criteria) (route.Response, error)
+	// CheckOrphansIn returns an error unless the call may cover a holder's orphans in a namespace below.
+	CheckOrphansIn(c route.Call, ns *fsm.Namespace) error
+	// ShownNamespace returns the path of a namespace relative to the call's; "" for that itself, and for one that the caller may not see.
+	ShownNamespace(c route.Call, id string) string
+}
+
 // leaseHandlers serve the paths of leases.
 type leaseHandlers struct {
-	lessor  *lessor.Lessor
-	barrier *barrier.Barrier
-	state   *fsm.State
-	nodeID  string
-	targets describe.Targets
+	pipeline leasePipeline
+	lessor   *lessor.Lessor
+	barrier  *barrier.Barrier
+	state    *fsm.State
+	nodeID   string
+	targets  describe.Targets
 }
 
 var (

@@ -18,12 +18,21 @@ import (
 // maxOffers is the maximum number of credentials in one response.
 const maxOffers = 1000
 
+// ownPipeline says where a caller comes from, and where it may go.
+type ownPipeline interface {
+	// PathToTokenNamespace leads from the namespace that the request names to that of the token, if the call is served there instead.
+	PathToTokenNamespace(route.Call) string
+	// VisibleNamespaces returns the sorted paths of the namespaces directly below, or at all levels, that the caller may list or use.
+	VisibleNamespaces(c route.Call, allLevels bool) ([]string, error)
+}
+
 // ownHandlers tell callers which leases they and their descendants hold, which credentials they may lease, and which namespaces they may
 // see. Their routes need no policy rule.
 type ownHandlers struct {
-	state   *fsm.State
-	lessor  *lessor.Lessor
-	engines *engines.Router
+	pipeline ownPipeline
+	state    *fsm.State
+	lessor   *lessor.Lessor
+	engines  *engines.Router
 }
 
 // listLeases serves sys/leases/own.
@@ -55,7 +64,7 @@ func (h *ownHandlers) listVisibleNamespaces(c route.Call) (route.Response, error
 		return route.Response{}, err
 	}
 
-	visible, err := c.VisibleNamespaces(allLevels)
+	visible, err := h.pipeline.VisibleNamespaces(c, allLevels)
 	if err != nil {
 		return route.Response{}, err
 	}
@@ -101,7 +110,7 @@ type offerList struct {
 func (h *ownHandlers) addOffers(c route.Call, list *offerList, only, label string) {
 	// A token may ask from a namespace above its own, as it may read the credentials. Their paths then begin with its namespace, unless the
 	// label names that.
-	above := c.PathToTokenNamespace()
+	above := h.pipeline.PathToTokenNamespace(c)
 	if label != "" {
 		above = ""
 	}

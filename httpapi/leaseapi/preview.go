@@ -14,7 +14,7 @@ func (h *leaseHandlers) previewRevocation(c route.Call) (route.Response, error) 
 	if err := in.Err(); err != nil {
 		return route.Response{}, err
 	}
-	return c.Preview(of)
+	return h.pipeline.Preview(c, of)
 }
 
 // capturedPrefix selects the leases below the prefix in the path.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/param"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -37,7 +38,8 @@ func (h *leaseHandlers) revokeFound(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	how.CoversOrphansIn = c.CheckOrphansIn
+	how.CoversOrphansIn = func(ns *fsm.Namespace) error { return h.pipeline.CheckOrphansIn(c, ns) }
+
 	notes := &route.Notes{Criteria: &k, Outlasting: h.lessor.Outlasting(c.Namespace().ID, k)}
 	left := h.lessor.LeftToHolder(c.Namespace().ID, k)
 	job, err := h.lessor.RevokeFound(c.Context(), c.Namespace().ID, k, displayOf(k), how)

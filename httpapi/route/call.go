@@ -2,13 +2,11 @@ package route
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
@@ -65,8 +63,6 @@ type Caller interface {
 	Token() *lease.Token
 	Bearer() string
 	TokenNamespace() Namespace
-	// PathToTokenNamespace leads from the namespace that the request names to that of the token, if the call is served there instead.
-	PathToTokenNamespace() string
 
 	// ACL has the token's policies. They name the paths of the call's namespace with PolicyPrefix in front.
 	ACL() *policy.ACL
@@ -84,12 +80,6 @@ type Caller interface {
 	// Scope reads the parameter include_child_namespaces, and returns the namespaces that a read covers: its own and, on request, those
 	// below in which the caller could make the same call. If the handler requires more than its route, mayRead is asked in each too.
 	Scope(mayRead func() bool) (*Scope, error)
-	// CheckOrphansIn returns an error unless the call may cover a holder's orphans in a namespace below.
-	CheckOrphansIn(ns *fsm.Namespace) error
-	// VisibleNamespaces returns the sorted paths of the namespaces directly below, or at all levels, that the caller may list or use.
-	VisibleNamespaces(allLevels bool) ([]string, error)
-	// ShownNamespace returns the path of a namespace relative to the call's; "" for that itself, and for one that the caller may not see.
-	ShownNamespace(id string) string
 }
 
 // Services are the parts of the pipeline that a handler uses while it runs.
@@ -108,24 +98,6 @@ type Services interface {
 	// joined returns ErrJoined, and passes its result to Joined once the commands have been proposed.
 	Together() *lessor.Batch
 	Joined(resp Response, err error)
-
-	// Preview returns the response that says what a revocation would end.
-	Preview(of lessor.Criteria) (Response, error)
-	// OpenStream counts the call as a stream without an end, or refuses it.
-	OpenStream() (Stream, error)
-}
-
-// Stream is a response without an end. Each write is sent to the client at once.
-type Stream interface {
-	io.Writer
-	// Begin comes before the first write. The caller must call stop at the end.
-	Begin() (stop func() bool)
-	// IsStillAllowed authorizes the request again. If it succeeds, Caller.ACL has the policies that the token has now.
-	IsStillAllowed() bool
-	// TakeTurn waits for a turn of the processor, which the caller must release.
-	TakeTurn() (*fair.Share, error)
-	// Closing is closed when the node shuts down.
-	Closing() <-chan struct{}
 }
 
 // Namespace is the namespace of a request or a token.
