@@ -239,10 +239,11 @@ func TestCompilationsTakeTurns(t *testing.T) {
 			}()
 		}
 		go func() {
-			rows := accessapi.New(r.State, r.Core, nil, nil).TokenAndPolicyRoutes()
+			p := &pipeline{authorize: r.authorizer}
+			rows := accessapi.New(r.State, r.Core, handlerServices{pipeline: p}, nil, nil).TokenAndPolicyRoutes()
 			ep, name := newRouter(rowsOf(rows)).find("sys/policies/acl/new")
 
-			c := &call{pipeline: &pipeline{authorize: r.authorizer}, ctx: ctx}
+			c := &call{pipeline: p, ctx: ctx}
 			c.params = map[string]any{"policy": reads("a")}
 			c.resource = resource{ns: route.Namespace{ID: loud, Path: "loud/"}, route: ep.rows[route.OpWrite], captured: name}
 			c.caller.tokenNS = c.ns

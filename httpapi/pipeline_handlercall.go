@@ -10,7 +10,6 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/route"
-	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor"
@@ -61,8 +60,6 @@ func (c handlerCall) Earlier() replica.Progress { return c.earlier() }
 
 func (c handlerCall) Token() *lease.Token { return c.caller.token }
 
-func (c handlerCall) Bearer() string { return c.bearer() }
-
 func (c handlerCall) TokenNamespace() route.Namespace { return c.caller.tokenNS }
 
 func (c handlerCall) ACL() *policy.ACL { return c.grant.acl }
@@ -71,18 +68,8 @@ func (c handlerCall) PolicyPrefix() string { return c.policyPrefix() }
 
 func (c handlerCall) Reaches(path string) bool { return c.reaches(path) }
 
-func (c handlerCall) HasSudo() bool { return c.hasSudo() }
-
 func (c handlerCall) MayUse(path string, capability policy.Capability) bool {
 	return c.mayUse(path, capability)
-}
-
-func (c handlerCall) WithRules(use func([]policy.Merged)) error {
-	return c.pipeline.authorize.acls.withRules(c.ctx, c.grant.acl, c.caller.tokenNS.Path, use)
-}
-
-func (c handlerCall) Capabilities(t *lease.Token, paths []string) (map[string][]string, error) {
-	return c.pipeline.capabilities(c.call, t, paths)
 }
 
 func (c handlerCall) Scope(mayRead func() bool) (*route.Scope, error) {
@@ -114,9 +101,4 @@ func (c handlerCall) Together() *lessor.Batch { return c.together() }
 func (c handlerCall) Joined(resp route.Response, err error) {
 	c.takeNotes(&resp, err)
 	c.item.finish(response{Response: resp}, err)
-}
-
-func (c handlerCall) AwaitCompilation(text string) (*fair.Share, error) {
-	// Writes have a queue of their own, so that they do not hold up the namespace's other requests.
-	return c.pipeline.authorize.acls.admit(c.ctx, lease.Tenant(c.ns.Path), "writes in "+c.ns.ID, workOn(text))
 }

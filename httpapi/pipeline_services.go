@@ -3,7 +3,10 @@ package httpapi
 import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/engines"
 )
@@ -65,4 +68,24 @@ func (s handlerServices) PathToTokenNamespace(c route.Call) string {
 
 func (s handlerServices) OpenStream(c route.Call) (route.Stream, error) {
 	return s.pipeline.openStream(callOf(c))
+}
+
+// These methods implement accessapi.Pipeline.
+
+func (s handlerServices) Bearer(c route.Call) string { return callOf(c).bearer() }
+
+func (s handlerServices) HasSudo(c route.Call) bool { return callOf(c).hasSudo() }
+
+func (s handlerServices) Capabilities(c route.Call, t *lease.Token, paths []string) (map[string][]string, error) {
+	return s.pipeline.capabilities(callOf(c), t, paths)
+}
+
+func (s handlerServices) WithRules(c route.Call, use func([]policy.Merged)) error {
+	return s.pipeline.authorize.acls.withRules(c.Context(), c.ACL(), c.TokenNamespace().Path, use)
+}
+
+func (s handlerServices) AwaitCompilation(c route.Call, text string) (*fair.Share, error) {
+	// Writes have a queue of their own, so that they do not hold up the namespace's other requests.
+	ns := c.Namespace()
+	return s.pipeline.authorize.acls.admit(c.Context(), lease.Tenant(ns.Path), "writes in "+ns.ID, workOn(text))
 }

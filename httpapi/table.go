@@ -79,7 +79,7 @@ func (s *Server) installRoutes(cfg *Config) {
 	leases := leaseapi.New(cfg.State, cfg.Core, services, cfg.Log, cfg.Node, cfg.Now)
 	h := &handlers{
 		cluster: clusterapi.New(s.clusterConfig(cfg, services)),
-		access:  accessapi.New(cfg.State, cfg.Core, cfg.Log, leases.Tidy),
+		access:  accessapi.New(cfg.State, cfg.Core, services, cfg.Log, leases.Tidy),
 		mounts:  mountapi.New(cfg.State, cfg.Core, services, cfg.Log, cfg.Node.Now),
 		leases:  leases,
 

@@ -14,10 +14,19 @@ import (
 
 var errMissingToken = lease.Errorf(lease.Invalid, "missing token")
 
+// policyEvaluator says what policies grant, as the pipeline would decide it.
+type policyEvaluator interface {
+	// Capabilities returns what a token of the call's namespace could do on paths, by path. t is nil for the caller's own token.
+	Capabilities(c route.Call, t *lease.Token, paths []string) (map[string][]string, error)
+	// WithRules calls use with the merged rules of the caller's policies.
+	WithRules(c route.Call, use func([]policy.Merged)) error
+}
+
 // capabilityHandlers serve the paths that return the capabilities of tokens.
 type capabilityHandlers struct {
-	state   *fsm.State
-	barrier *barrier.Barrier
+	pipeline policyEvaluator
+	state    *fsm.State
+	barrier  *barrier.Barrier
 }
 
 var (
@@ -42,7 +51,7 @@ func (h *capabilityHandlers) capabilitiesSelf(c route.Call) (route.Response, err
 	if err != nil {
 		return route.Response{}, err
 	}
-	return describeCapabilities(c, nil, paths)
+	return h.describeCapabilities(c, nil, paths)
 }
 
 // capabilitiesOf serves sys/capabilities.
@@ -86,7 +95,7 @@ func (h *capabilityHandlers) capabilitiesFound(c route.Call, unknown error, find
 	if !ok {
 		return route.Response{}, unknown
 	}
-	return describeCapabilities(c, d.token, paths)
+	return h.describeCapabilities(c, d.token, paths)
 }
 
 // readPaths returns the requested paths without their leading slashes.
@@ -106,8 +115,8 @@ func readPaths(in *field.Reader) ([]string, error) {
 }
 
 // describeCapabilities returns what the policies of a token grant on paths of the call's namespace. t is nil for the caller's own token.
-func describeCapabilities(c route.Call, t *lease.Token, paths []string) (route.Response, error) {
-	caps, err := c.Capabilities(t, paths)
+func (h *capabilityHandlers) describeCapabilities(c route.Call, t *lease.Token, paths []string) (route.Response, error) {
+	caps, err := h.pipeline.Capabilities(c, t, paths)
 	if err != nil {
 		return route.Response{}, err
 	}
@@ -143,7 +152,7 @@ type resultantRule struct {
 // resultantACL serves sys/internal/ui/resultant-acl.
 func (h *capabilityHandlers) resultantACL(c route.Call) (route.Response, error) {
 	data := resultant{Root: c.ACL().Root(), Exact: map[string]resultantRule{}, Glob: map[string]resultantRule{}}
-	err := c.WithRules(func(rules []policy.Merged) {
+	err := h.pipeline.WithRules(c, func(rules []policy.Merged) {
 		for _, m := range rules {
 			path := c.TokenNamespace().Path + m.Pattern
 			switch {

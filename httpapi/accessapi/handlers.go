@@ -10,6 +10,13 @@ import (
 	"github.com/leasehold/leasehold/lessor/core"
 )
 
+// Pipeline is what the handlers need from the pipeline beyond route.Call. Each kind of them declares the part that it needs.
+type Pipeline interface {
+	tokenPipeline
+	compilationQueue
+	policyEvaluator
+}
+
 // Handlers are the handlers of this package. The rows of the zero value describe the API, and cannot serve.
 type Handlers struct {
 	tokens       *tokenHandlers
@@ -20,14 +27,15 @@ type Handlers struct {
 }
 
 // New gives each kind of handlers what it uses. tidy is the handler of sys/leases/tidy, which auth/token/tidy is another name for.
-func New(state *fsm.State, core *core.Core, log *slog.Logger, tidy route.Handler) Handlers {
+func New(state *fsm.State, core *core.Core, pipeline Pipeline, log *slog.Logger, tidy route.Handler) Handlers {
 	return Handlers{
 		tokens: &tokenHandlers{
-			state: state, tokens: core.Tokens, roles: core.Roles, barrier: core.Barrier, lessor: core.Lessor, tidy: tidy, log: log,
+			pipeline: pipeline,
+			state:    state, tokens: core.Tokens, roles: core.Roles, barrier: core.Barrier, lessor: core.Lessor, tidy: tidy, log: log,
 		},
-		policies:     &policyHandlers{state: state, policies: core.Policies, engines: core.Router},
+		policies:     &policyHandlers{pipeline: pipeline, state: state, policies: core.Policies, engines: core.Router},
 		passwords:    &passwordPolicyHandlers{state: state, policies: core.Policies, engines: core.Router},
-		capabilities: &capabilityHandlers{state: state, barrier: core.Barrier},
+		capabilities: &capabilityHandlers{pipeline: pipeline, state: state, barrier: core.Barrier},
 		namespaces:   &namespaceHandlers{state: state, namespaces: core.Namespaces, lessor: core.Lessor},
 	}
 }

@@ -12,14 +12,23 @@ import (
 	"github.com/leasehold/leasehold/httpapi/param"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/charset"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/mounts"
 )
 
+// compilationQueue limits the memory for policies that are being parsed.
+type compilationQueue interface {
+	// AwaitCompilation waits until there is memory to parse a policy that is to be written. The handler must release the share, and must
+	// not use the caller's policies until then.
+	AwaitCompilation(c route.Call, text string) (*fair.Share, error)
+}
+
 // policyHandlers serve the paths for policies.
 type policyHandlers struct {
+	pipeline compilationQueue
 	state    *fsm.State
 	policies *mounts.Policies
 	engines  *engines.Router
@@ -192,7 +201,7 @@ func (h *policyHandlers) review(c route.Call, text string) (policyReview, error)
 	// Checking the caller's policies may need a compilation too, which must not wait for this one.
 	may := listingRightsOf(c)
 
-	share, err := c.AwaitCompilation(text)
+	share, err := h.pipeline.AwaitCompilation(c, text)
 	if err != nil {
 		return policyReview{}, err
 	}

@@ -24,15 +24,24 @@ var (
 	errInvalidAccessor = lease.Errorf(lease.Invalid, "invalid accessor")
 )
 
+// tokenPipeline knows more about a caller than other handlers need.
+type tokenPipeline interface {
+	// Bearer returns the secret of the caller's token.
+	Bearer(route.Call) string
+	// HasSudo reports whether the caller's policies grant sudo for a write to the call's own path.
+	HasSudo(route.Call) bool
+}
+
 // tokenHandlers serve the paths for tokens and token roles.
 type tokenHandlers struct {
-	state   *fsm.State
-	tokens  *tokens.Store
-	roles   *tokens.Roles
-	barrier *barrier.Barrier
-	lessor  *lessor.Lessor
-	tidy    route.Handler // the handler of sys/leases/tidy
-	log     *slog.Logger
+	pipeline tokenPipeline
+	state    *fsm.State
+	tokens   *tokens.Store
+	roles    *tokens.Roles
+	barrier  *barrier.Barrier
+	lessor   *lessor.Lessor
+	tidy     route.Handler // the handler of sys/leases/tidy
+	log      *slog.Logger
 }
 
 // newTokenFields are the fields of a new token.
@@ -88,7 +97,7 @@ func (h *tokenHandlers) tokenRequest(c route.Call) (tokens.Request, error) {
 	in := c.Reader()
 	req := tokens.Request{
 		Namespace: c.Namespace().ID, Path: c.Path(),
-		Sudo:   c.HasSudo(),
+		Sudo:   h.pipeline.HasSudo(c),
 		Orphan: strings.HasSuffix(c.Path(), "/create-orphan"), NoParent: in.Bool("no_parent", false),
 		ID: in.String("id"), Type: in.String("type"), Policies: in.Strings("policies"),
 		NoDefaultPolicy: in.Bool("no_default_policy", false), TTL: in.Duration("ttl"),
@@ -191,7 +200,7 @@ func (h *tokenHandlers) tokenResponse(c route.Call, ns route.Namespace, d tokenD
 
 // lookupSelf serves auth/token/lookup-self.
 func (h *tokenHandlers) lookupSelf(c route.Call) (route.Response, error) {
-	bearer := c.Bearer()
+	bearer := h.pipeline.Bearer(c)
 
 	// The token is looked up in its own namespace, since it may also be used in those below.
 	own := c.TokenNamespace()
@@ -262,7 +271,7 @@ func (h *tokenHandlers) renew(c route.Call, t *lease.Token, bearer string) (rout
 
 // renewSelf serves auth/token/renew-self.
 func (h *tokenHandlers) renewSelf(c route.Call) (route.Response, error) {
-	return h.renew(c, c.Token(), c.Bearer())
+	return h.renew(c, c.Token(), h.pipeline.Bearer(c))
 }
 
 // renewToken serves auth/token/renew.

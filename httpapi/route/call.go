@@ -7,7 +7,6 @@ import (
 	"net/url"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor"
@@ -59,9 +58,8 @@ type Request interface {
 
 // Caller is who makes a call, and what their policies grant. Handlers ask it in order to show and do only what is allowed.
 type Caller interface {
-	// Token is nil if the route needs none. Bearer is its secret.
+	// Token is nil if the route needs none.
 	Token() *lease.Token
-	Bearer() string
 	TokenNamespace() Namespace
 
 	// ACL has the token's policies. They name the paths of the call's namespace with PolicyPrefix in front.
@@ -70,12 +68,6 @@ type Caller interface {
 	// MayUse reports whether they grant a capability on a path of the call's namespace, and Reaches whether anything at or below it.
 	MayUse(path string, capability policy.Capability) bool
 	Reaches(path string) bool
-	// HasSudo reports whether they grant sudo for a write to the call's own path.
-	HasSudo() bool
-	// WithRules calls use with their merged rules.
-	WithRules(use func([]policy.Merged)) error
-	// Capabilities returns what a token of the call's namespace could do on paths, by path. t is nil for the caller's own token.
-	Capabilities(t *lease.Token, paths []string) (map[string][]string, error)
 
 	// Scope reads the parameter include_child_namespaces, and returns the namespaces that a read covers: its own and, on request, those
 	// below in which the caller could make the same call. If the handler requires more than its route, mayRead is asked in each too.
@@ -90,9 +82,6 @@ type Services interface {
 	AtEnd(do func())
 	// BeforeDecoding waits for a turn of the processor if a stored value of this size is large, and the call is a read.
 	BeforeDecoding(bytes int) error
-	// AwaitCompilation waits until there is memory to parse a policy that is to be written. The caller must release the share, and must
-	// not use the caller's policies until then.
-	AwaitCompilation(text string) (*fair.Share, error)
 
 	// Together returns the commands of a batch that the call's command may join; nil if the handler has to propose it. A handler that has
 	// joined returns ErrJoined, and passes its result to Joined once the commands have been proposed.
