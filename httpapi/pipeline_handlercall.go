@@ -58,7 +58,13 @@ func (c handlerCall) Earlier() replica.Progress { return c.earlier() }
 
 // These methods implement route.Caller.
 
-func (c handlerCall) Token() *lease.Token { return c.caller.token }
+func (c handlerCall) Token() route.CallerToken {
+	t := c.caller.token
+	if t == nil {
+		return route.CallerToken{}
+	}
+	return route.CallerToken{Hash: t.Hash, Accessor: t.Accessor, DisplayName: t.DisplayName}
+}
 
 func (c handlerCall) TokenNamespace() route.Namespace { return c.caller.tokenNS }
 

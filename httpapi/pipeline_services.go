@@ -72,6 +72,9 @@ func (s handlerServices) OpenStream(c route.Call) (route.Stream, error) {
 
 // These methods implement accessapi.Pipeline.
 
+// StoredToken is also a method of leaseapi.Pipeline.
+func (s handlerServices) StoredToken(c route.Call) *lease.Token { return callOf(c).caller.token }
+
 func (s handlerServices) Bearer(c route.Call) string { return callOf(c).bearer() }
 
 func (s handlerServices) HasSudo(c route.Call) bool { return callOf(c).hasSudo() }

@@ -26,6 +26,8 @@ var (
 
 // tokenPipeline knows more about a caller than other handlers need.
 type tokenPipeline interface {
+	// StoredToken returns the whole record of the caller's token. Like any record of the state, it must not be changed.
+	StoredToken(route.Call) *lease.Token
 	// Bearer returns the secret of the caller's token.
 	Bearer(route.Call) string
 	// HasSudo reports whether the caller's policies grant sudo for a write to the call's own path.
@@ -82,7 +84,7 @@ func (h *tokenHandlers) createToken(c route.Call) (route.Response, error) {
 // makeToken creates a token and returns it with its secret.
 func (h *tokenHandlers) makeToken(c route.Call, req tokens.Request) (route.Response, error) {
 	req.Earlier = c.Earlier()
-	made, err := h.tokens.Create(c.Context(), c.Token(), req)
+	made, err := h.tokens.Create(c.Context(), h.pipeline.StoredToken(c), req)
 	if err != nil {
 		return route.Response{}, err
 	}
@@ -211,7 +213,8 @@ func (h *tokenHandlers) lookupSelf(c route.Call) (route.Response, error) {
 	if !ok {
 		// The token was valid when the call was authenticated, but is no longer, usually because this request was its last use. So it is
 		// described from the call's copy.
-		h.state.Read(func(v *fsm.View) { d = describeToken(v, c.Token(), v.Lease(c.Token().LeaseID)) })
+		t := h.pipeline.StoredToken(c)
+		h.state.Read(func(v *fsm.View) { d = describeToken(v, t, v.Lease(t.LeaseID)) })
 		if d.lease == nil {
 			return route.Response{}, lease.ErrBadToken
 		}
@@ -271,7 +274,7 @@ func (h *tokenHandlers) renew(c route.Call, t *lease.Token, bearer string) (rout
 
 // renewSelf serves auth/token/renew-self.
 func (h *tokenHandlers) renewSelf(c route.Call) (route.Response, error) {
-	return h.renew(c, c.Token(), h.pipeline.Bearer(c))
+	return h.renew(c, h.pipeline.StoredToken(c), h.pipeline.Bearer(c))
 }
 
 // renewToken serves auth/token/renew.

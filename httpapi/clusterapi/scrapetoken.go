@@ -35,7 +35,7 @@ type endingToken struct {
 
 // note remembers the token of a scrape, if it has one that ends soon.
 func (s *scrapeToken) note(c route.Call) {
-	if t := c.Token(); t != nil && s.describeEnd(t.Hash) != nil {
+	if t := c.Token(); !t.IsZero() && s.describeEnd(t.Hash) != nil {
 		s.ending.Store(&endingToken{hash: t.Hash, scraped: s.now()})
 	}
 }

@@ -18,8 +18,10 @@ import (
 // maxOffers is the maximum number of credentials in one response.
 const maxOffers = 1000
 
-// ownPipeline says where a caller comes from, and where it may go.
+// ownPipeline knows the token of a caller, and the namespaces that are open to it.
 type ownPipeline interface {
+	// StoredToken returns the whole record of the caller's token. Like any record of the state, it must not be changed.
+	StoredToken(route.Call) *lease.Token
 	// PathToTokenNamespace leads from the namespace that the request names to that of the token, if the call is served there instead.
 	PathToTokenNamespace(route.Call) string
 	// VisibleNamespaces returns the sorted paths of the namespaces directly below, or at all levels, that the caller may list or use.
@@ -43,7 +45,7 @@ func (h *ownHandlers) listLeases(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	found, err := h.lessor.Own(c.Context(), c.Namespace().ID, c.Token(), after, limit, c.Now())
+	found, err := h.lessor.Own(c.Context(), c.Namespace().ID, h.pipeline.StoredToken(c), after, limit, c.Now())
 	if err != nil {
 		return route.Response{}, err
 	}
@@ -184,17 +186,18 @@ type offerScope struct {
 func (h *ownHandlers) offerScope(c route.Call, path string) (scope offerScope) {
 	// The token can be renewed in its own namespace or in the call's.
 	keepsToken := mayKeepToken(c, "") || mayKeepToken(c, c.PolicyPrefix())
+	token := h.pipeline.StoredToken(c)
 
 	h.state.Read(func(v *fsm.View) {
 		ns, rest := v.NamespaceAt(v.Namespace(c.Namespace().ID), path)
 		scope.below = strings.TrimSuffix(path, rest)
 		scope.mounts = v.Mounts(ns.ID)
 
-		scope.tokenExpiry = v.ExpiryOf(c.Token())
-		scope.tokenEnd = v.LatestEndOf(c.Token())
+		scope.tokenExpiry = v.ExpiryOf(token)
+		scope.tokenEnd = v.LatestEndOf(token)
 
 		// A token that may not renew itself ends at its expiry, as far as its holder is concerned.
-		if own := v.Lease(c.Token().LeaseID); own != nil && !keepsToken {
+		if own := v.Lease(token.LeaseID); own != nil && !keepsToken {
 			scope.tokenEnd = lease.Bound{End: scope.tokenEnd}.WithinToken(own.ExpireTime).End
 		}
 	})

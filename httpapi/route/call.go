@@ -58,8 +58,8 @@ type Request interface {
 
 // Caller is who makes a call, and what their policies grant. Handlers ask it in order to show and do only what is allowed.
 type Caller interface {
-	// Token is nil if the route needs none.
-	Token() *lease.Token
+	// Token is the zero value if the route needs none.
+	Token() CallerToken
 	TokenNamespace() Namespace
 
 	// ACL has the token's policies. They name the paths of the call's namespace with PolicyPrefix in front.
@@ -88,6 +88,16 @@ type Services interface {
 	Together() *lessor.Batch
 	Joined(resp Response, err error)
 }
+
+// CallerToken identifies the token of a call. It is a copy, so a handler cannot change the token through it.
+type CallerToken struct {
+	Hash        string
+	Accessor    string
+	DisplayName string
+}
+
+// IsZero reports whether the call has no token.
+func (t CallerToken) IsZero() bool { return t.Hash == "" }
 
 // Namespace is the namespace of a request or a token.
 type Namespace struct {
