@@ -1,10 +1,12 @@
 // Package httpapi serves Vault's lease API over HTTP, on every node of the cluster.
 //
 // This package is the pipeline that every request passes, and decides who may call a route. The handlers are in the packages below it:
-// clusterapi, accessapi, mountapi and leaseapi. The two sides know each other only through package route: a handler has a row in the route
-// table, and gets a route.Call. A row has all that is known of a route: path, operations, required permissions, the node that may serve it,
-// parameters, response, handler and help. The router, access control, the refusal of unknown parameters, path-help, the OpenAPI document
-// and the tests use the same table, which table.go puts together from each package's routes.go.
+// clusterapi, accessapi, mountapi and leaseapi. A handler has a row in the route table, gets a route.Call, and returns a route.Response.
+// What only a few handlers need from the pipeline is in the interface Pipeline of their package, which pipeline_services.go implements.
+//
+// A row has all that is known of a route: path, operations, required permissions, the node that may serve it, parameters, response, handler
+// and help. The router, access control, the refusal of unknown parameters, path-help, the OpenAPI document and the tests use the same
+// table, which table.go puts together from each package's routes.go.
 //
 // # Who may call what
 //

@@ -1,5 +1,8 @@
-// Package route is all that the pipeline of package httpapi and the handlers know of each other. A handler says in a Row who may call it
-// and where, and the pipeline enforces that. The handler then gets a Call, and returns a Response.
+// Package route is what the pipeline of package httpapi and all handlers share. A handler says in a Row who may call it and where, and the
+// pipeline enforces that. The handler then gets a Call, and returns a Response, whose Notes tell the pipeline what it has found and done.
+//
+// Call has only what many handlers need. If one kind of handlers needs more from the pipeline, it declares that as its own dependency, in
+// the interface Pipeline of its package.
 package route
 
 import (
