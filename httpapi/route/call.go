@@ -52,7 +52,8 @@ type Request interface {
 
 	// Now is the log time for which the response is valid.
 	Now() lease.Time
-	// Earlier is what earlier attempts of the call have done. The handler of a route with Finish must pass it to its operation.
+	// Earlier is what earlier attempts of the call have done. The handler of a route with Finish must pass it to its operation,
+	// and must not change its records.
 	Earlier() replica.Progress
 }
 
