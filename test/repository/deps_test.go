@@ -113,6 +113,9 @@ var allowedImports = map[string][]string{
 	"backend/engine/database/dbtest": {"backend", "internal/lease", "internal/dial", "internal/testonly/certtest"},
 
 	// The contract of the database engine and its dialects do not import the engine.
+	"backend/engine/database/builtin": {
+		"backend/engine/database/dialect", "backend/engine/database/postgres", "backend/engine/database/mysql", "backend/engine/database/redis",
+	},
 	"backend/engine/database/dialect":  {"backend/field", "internal/dial"},
 	"backend/engine/database/mysql":    sqlDialectImports,
 	"backend/engine/database/postgres": sqlDialectImports,

@@ -12,13 +12,12 @@ import (
 	"github.com/leasehold/leasehold/internal/dial"
 )
 
-// This file collects the advice of the optional interfaces dialect.RoleAdviser and dialect.ServerAdviser. Advice refuses nothing, and a
-// connection is ready in spite of it.
+// This file collects the advice of dialects on roles and servers. Advice refuses nothing, and a connection is ready in spite of it.
 
 // advice returns the warnings about the statements of a role that is being written, from each dialect that its connection may have.
 func (r *role) advice(account string, candidates []dialect.Dialect) (advice []string) {
 	for _, d := range candidates {
-		for _, text := range roleAdvice(d, dialect.Role{Account: account, Owner: r.Owner, Scripts: r.scripts(d)}) {
+		for _, text := range d.RoleAdvice(dialect.Role{Account: account, Owner: r.Owner, Scripts: r.scripts(d)}) {
 			if !slices.Contains(advice, text) {
 				advice = append(advice, text)
 			}
@@ -38,13 +37,6 @@ func (r *role) scripts(d dialect.Dialect) map[dialect.Purpose]dialect.Script {
 		scripts[s.Purpose] = script
 	}
 	return scripts
-}
-
-func roleAdvice(d dialect.Dialect, role dialect.Role) []string {
-	if adviser, ok := d.(dialect.RoleAdviser); ok {
-		return adviser.RoleAdvice(role)
-	}
-	return nil
 }
 
 // checkAdvice returns the advice of a connection's check: on its server, and on its roles. Those may have been written before the
@@ -97,19 +89,14 @@ func (c *connection) serverAdvice(ctx context.Context, dialer dial.Dialer, issui
 	defer cancel()
 
 	d := c.dialect()
-	srv, err := d.Open(dialer, c.settings())
+	srv, err := c.open(dialer)
 	if err != nil {
 		// examine meets the same error, and reports it.
 		return nil
 	}
 	defer srv.Close()
 
-	adviser, ok := srv.(dialect.ServerAdviser)
-	if !ok {
-		return nil
-	}
-
-	advice, err := adviser.ServerAdvice(ctx, issuing)
+	advice, err := srv.ServerAdvice(ctx, issuing)
 	if err != nil {
 		advice = append(advice, dialect.Advice{Text: "the server's settings could not be checked: " + dialect.Cause(d, err)})
 	}
@@ -124,7 +111,7 @@ func (c *connection) serverAdvice(ctx context.Context, dialer dial.Dialer, issui
 // adviceOnRoles returns the warnings that writing the roles would give. Each comes once, however many roles it is about.
 func adviceOnRoles(d dialect.Dialect, issuing []dialect.Role) (all []dialect.Advice) {
 	for _, role := range issuing {
-		for _, text := range roleAdvice(d, role) {
+		for _, text := range d.RoleAdvice(role) {
 			i := slices.IndexFunc(all, func(advice dialect.Advice) bool { return advice.Text == text })
 			if i < 0 {
 				i = len(all)

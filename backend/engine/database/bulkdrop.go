@@ -27,7 +27,7 @@ func (p *pool) dropUnused(ctx context.Context, logins []dueLogin) (int, error) {
 	}
 
 	defer p.noteWrite()
-	n, err := p.Server.(dialect.BulkDropper).DropUnused(ctx, names)
+	n, err := p.SQL.DropUnused(ctx, names)
 	if err != nil {
 		return n, p.conn.scrub(fmt.Sprintf("drop logins of connection %q", logins[0].data.Connection), err)
 	}
@@ -35,9 +35,9 @@ func (p *pool) dropUnused(ctx context.Context, logins []dueLogin) (int, error) {
 }
 
 // batchable returns those of the logins that Destroy would drop without any statements of a role. It returns none unless the pool's server
-// is a dialect.BulkDropper. Errors are left to Destroy, which reports them.
+// drops in bulk. Errors are left to Destroy, which reports them.
 func (p *pool) batchable(logins []dueLogin) (list []dueLogin) {
-	if _, ok := p.Server.(dialect.BulkDropper); !ok {
+	if !p.SQL.DropsInBulk() {
 		return nil
 	}
 

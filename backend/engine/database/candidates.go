@@ -189,7 +189,7 @@ func (c *connection) ping(ctx context.Context, dialer dial.Dialer) error {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 
-	server, err := c.dialect().Open(dialer, c.settings())
+	server, err := c.open(dialer)
 	if err != nil {
 		return err
 	}

@@ -52,17 +52,16 @@ func (c *connection) examine(ctx context.Context, dialer dial.Dialer, req *backe
 	defer cancel()
 
 	d := c.dialect()
-	srv, err := d.Open(dialer, c.settings())
+	srv, err := c.open(dialer)
 	if err == nil {
 		defer srv.Close()
 		problems, err = srv.Check(ctx)
 	}
 
 	// At some servers, the right to manage a user depends on that user, so the existing ones are checked too.
-	if checker, ok := srv.(dialect.UserChecker); ok && err == nil {
+	if err == nil {
 		var more []string
-		logins, accounts := usersOf(req, name)
-		more, err = checker.CheckUsers(ctx, logins, accounts)
+		more, err = srv.CheckUsers(ctx, func() (logins, accounts []string) { return usersOf(req, name) })
 		problems = append(problems, more...)
 	}
 	if err != nil {
@@ -79,7 +78,7 @@ func (c *connection) examine(ctx context.Context, dialer dial.Dialer, req *backe
 // callsFunction matches a statement that calls a function or a procedure.
 var callsFunction = lazy.Regexp(`(?i)\b(SELECT|CALL|PERFORM)\s+[\w."]+\s*\(`)
 
-// usersOf returns the users of a connection for dialect.UserChecker: logins, whose rights the connection's account must be able to revoke,
+// usersOf returns the users of a connection for Server.CheckUsers: logins, whose rights the connection's account must be able to revoke,
 // and accounts, which it must only be able to change. It leaves out unreadable leases, and stops at the first unreadable static role.
 func usersOf(req *backend.Request, connection string) (logins, accounts []string) {
 	if req.Objects != nil {

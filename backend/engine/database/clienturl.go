@@ -39,12 +39,9 @@ func (c *connection) clientAddress() (*clientAddress, error) {
 		return nil, nil
 	}
 
-	// The schemes and the default port are known only for the built-in dialects.
-	at := slices.IndexFunc(builtIn, func(k kind) bool { return slices.Contains(k.plugins, c.Plugin) })
-	if at < 0 {
+	if len(c.kind.Schemes) == 0 {
 		return nil, errors.New("this plugin does not support it")
 	}
-	kind := builtIn[at]
 
 	if len(c.ClientURL) > maxClientURL {
 		return nil, fmt.Errorf("it is %d bytes long, at most %d are allowed", len(c.ClientURL), maxClientURL)
@@ -54,13 +51,13 @@ func (c *connection) clientAddress() (*clientAddress, error) {
 	switch {
 	case strings.Contains(c.ClientURL, "{{"), err == nil && hasAccount(u):
 		return nil, errors.New("leave out the name and the password, also as placeholders: each login gets its own")
-	case err != nil, u.Hostname() == "", !slices.Contains(kind.schemes, u.Scheme):
-		return nil, fmt.Errorf("write it as %s://HOST:PORT/DATABASE", kind.schemes[0])
+	case err != nil, u.Hostname() == "", !slices.Contains(c.kind.Schemes, u.Scheme):
+		return nil, fmt.Errorf("write it as %s://HOST:PORT/DATABASE", c.kind.Schemes[0])
 	case strings.Contains(u.Host, ","):
 		return nil, errors.New("give only one host, such as that of a balancer")
 	}
 
-	address := &clientAddress{url: u, port: kind.port}
+	address := &clientAddress{url: u, port: c.kind.Port}
 	if u.Port() != "" {
 		port, err := strconv.ParseUint(u.Port(), 10, 16)
 		if err != nil || port == 0 {

@@ -4,10 +4,21 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/backend/engine/database/builtin"
 )
 
+// ofPlugin returns a loaded connection that has only a plugin name.
+func ofPlugin(plugin string) *connection {
+	c := &connection{Plugin: plugin}
+	c.loaded(newRegistry(builtin.Kinds, builtin.SuggestedPlugins))
+	return c
+}
+
 func withClientURL(plugin, address string) *connection {
-	return &connection{dialects: newRegistry(nil), Plugin: plugin + "-database-plugin", ClientURL: address}
+	c := ofPlugin(plugin + "-database-plugin")
+	c.ClientURL = address
+	return c
 }
 
 func TestALoginSaysWhereItWorks(t *testing.T) {

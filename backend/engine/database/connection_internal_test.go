@@ -13,7 +13,8 @@ func TestAPasswordWrittenForRedisIsNotSentToAnotherKindOfServer(t *testing.T) {
 	for plugin, want := range map[string][]string{
 		"redis-database-plugin": {"rotated", "written"}, "postgresql-database-plugin": {"rotated"},
 	} {
-		c := connection{Plugin: plugin, Password: "rotated", dialects: newRegistry(nil)}
+		c := ofPlugin(plugin)
+		c.Password = "rotated"
 		c.Options = dialect.Options{writtenKey: json.RawMessage(`"written"`)}
 		if got := c.settings().Passwords; !slices.Equal(got, want) {
 			t.Errorf("%s: got the passwords %q, want %q", plugin, got, want)

@@ -82,6 +82,8 @@ func notNil(list []string) []string {
 // read applies the fields that were sent; the empty value clears a field.
 func (c *connection) read(in *field.Reader) error {
 	field.Update(in, "plugin_name", &c.Plugin)
+	c.kind = c.dialects.byPlugin[c.Plugin]
+
 	field.Update(in, "connection_url", &c.URL)
 	field.Update(in, "client_url", &c.ClientURL)
 	if c.Sent.changesUsername(in) {
@@ -149,7 +151,7 @@ func (c *connection) check(in *field.Reader) error {
 	}
 	d := c.dialect()
 	if d == nil {
-		return lease.Errorf(lease.Invalid, "plugin_name: %q is not known: send %s", field.CleanText(c.Plugin), suggestedPlugins)
+		return lease.Errorf(lease.Invalid, "plugin_name: %q is not known: send %s", field.CleanText(c.Plugin), c.dialects.suggested)
 	}
 
 	// The reader keeps the first of these failures, which is returned after the last check.
@@ -164,8 +166,9 @@ func (c *connection) check(in *field.Reader) error {
 	if n := len(c.AllowedRoles); n > MaxAllowedRoles {
 		in.Failf("allowed_roles: %d entries, at most %d are allowed: use globs such as app-*", n, MaxAllowedRoles)
 	}
-	if _, ok := d.(dialect.Hasher); c.hashed() && !ok {
-		in.Failf("password_authentication: only the PostgreSQL plugin takes %s", c.Authentication)
+	if c.hashed() && !d.Traits().TakesVerifiers {
+		products := c.dialects.productsWith(func(t dialect.Traits) bool { return t.TakesVerifiers })
+		in.Failf("password_authentication: only the %s plugin takes %s", products, c.Authentication)
 	}
 	if _, err := c.clientAddress(); err != nil {
 		in.Failf("client_url: %s", err)
@@ -190,7 +193,7 @@ func (c *connection) check(in *field.Reader) error {
 	if err := c.adoptURL(in); err != nil {
 		return lease.Errorf(lease.Invalid, "connection_url: %s", err)
 	}
-	return c.validate()
+	return asInvalid(d.CheckConnection(c.settings()))
 }
 
 // checkReplicas refuses entries that are not of the form host:port.

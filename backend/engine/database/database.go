@@ -6,7 +6,7 @@
 // again. A static role (static-roles/<name>) keeps an existing account instead, and replaces its password: see staticrole.go.
 //
 // This package makes all decisions about leases, passwords and restores. What differs between the kinds of databases is behind the
-// contract of package dialect; dialects.go lists the packages that implement it.
+// contract of package dialect; package builtin lists the packages that implement it.
 //
 // What the engine and its dialects guarantee:
 //   - The creation is repeatable, and a destruction succeeds if the login is gone. Both hold a lock at the server for the login's
@@ -29,10 +29,13 @@ package database
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/builtin"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/dial"
@@ -49,8 +52,26 @@ type Options struct {
 	// IdleAfter is how long an unused pool of connections is kept, unless its connection has a longer idle time. The default is
 	// DefaultIdleAfter.
 	IdleAfter time.Duration
-	// Dialects are further dialects by plugin name, for tests. One with the name of a built-in dialect takes over that name.
-	Dialects map[string]dialect.Dialect
+	// Dialects are further SQL dialects by plugin name, for tests. One with the name of a built-in dialect takes over that name.
+	Dialects map[string]dialect.SQL
+}
+
+// registry returns the built-in kinds of databases, and those of opts.Dialects.
+func (opts Options) registry() *registry {
+	kinds := slices.Clone(builtin.Kinds)
+	for _, plugin := range slices.Sorted(maps.Keys(opts.Dialects)) {
+		kinds = append(kinds, dialect.SQLKind(opts.Dialects[plugin], dialect.Names{Product: plugin, Plugins: []string{plugin}}))
+	}
+	return newRegistry(kinds, builtin.SuggestedPlugins)
+}
+
+// Plugins returns the plugin names of the built-in dialects, sorted.
+func Plugins() (names []string) {
+	for _, k := range builtin.Kinds {
+		names = append(names, k.Plugins...)
+	}
+	slices.Sort(names)
+	return names
 }
 
 // Backend is the engine. Its settings and roles are in the mounts' stores. In memory it has only its pools of connections, its locks, and
@@ -77,7 +98,7 @@ func New(opts Options) *Backend {
 		opts.IdleAfter = DefaultIdleAfter
 	}
 
-	b := &Backend{dialer: opts.Dialer, dialects: newRegistry(opts.Dialects), rotations: backend.NewKeyedLock(maxRotations)}
+	b := &Backend{dialer: opts.Dialer, dialects: opts.registry(), rotations: backend.NewKeyedLock(maxRotations)}
 	b.watches = newWatches()
 	b.turns = backend.NewKeyedLock(maxTurnWaiters)
 	b.pools = newPools(opts.Dialer, b.dialects, opts.IdleAfter, b.watches.noteWrite)
@@ -101,7 +122,7 @@ func (b *Backend) Spec() *backend.Spec {
 		Type: "database", API: b, Exists: b.Exists,
 		Target: b, Limits: b.Limits, Inventory: b.Inventory, InventoryParts: b.inventoryParts,
 		Accounts: b, Probe: b.probe, Close: b.Close,
-		SilentInFreeze: b.isSQL, LostChanges: b, NodeUses: b.nodeUses, NodeFiles: nodeFiles,
+		SilentInFreeze: b.isSQL, LostChanges: b, NodeUses: b.nodeUses, NodeFiles: b.dialects.nodeFiles,
 		Roles: roles.Names, Offers: offerRoles, FindDefects: b.findDefects,
 
 		// Every login is issued as renewable, and only one that the server no longer has is refused (see renewLogin).

@@ -21,7 +21,7 @@ var memoryConnection = map[string]any{
 // newMemoryMount returns a mount whose engine has the plugin memory, with the accounts admin and app.
 func newMemoryMount(t *testing.T) (*mount, *memory) {
 	db := &memory{users: map[string]*memoryUser{"admin": {passwords: []string{"first"}}, "app": {passwords: []string{"unknown"}}}}
-	engine := database.New(database.Options{Dialects: map[string]dialect.Dialect{"memory": db}})
+	engine := database.New(database.Options{Dialects: map[string]dialect.SQL{"memory": db}})
 	t.Cleanup(func() { engine.Close() })
 	return &mount{t: t, engine: engine, store: backendtest.NewStore()}, db
 }

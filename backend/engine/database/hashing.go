@@ -6,7 +6,6 @@ import (
 	"io"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/feature"
 )
@@ -36,8 +35,8 @@ func (c *connection) hashed() bool { return c.Authentication == scramSHA256 }
 
 // secretFor returns the text that replaces {{password}} in statements: the password or its verifier.
 func (c *connection) secretFor(random io.Reader, password string) (string, error) {
-	if hasher, ok := c.dialect().(dialect.Hasher); ok && c.hashed() {
-		return hasher.Verifier(random, password)
+	if c.hashed() {
+		return c.dialect().Verifier(random, password)
 	}
 	return password, nil
 }

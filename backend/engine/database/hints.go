@@ -61,9 +61,8 @@ func (c *connection) hintOfConnecting(err error) string {
 	case c.tlsRemedy(err) != "":
 		return ""
 
-	// The drivers' errors for a wrong kind of server and for missing TLS are recognized by their texts.
-	case strings.Contains(err.Error(), "received unexpected message"):
-		return "this is not a PostgreSQL server: check the port in connection_url, and plugin_name"
+	case class.Hint != "":
+		return class.Hint
 
 	// Special characters in a password within the URL can make a part of that password look like the host.
 	case network && strings.Contains(c.URL, "@") && !strings.Contains(c.URL, "{{"):
@@ -72,6 +71,7 @@ func (c *connection) hintOfConnecting(err error) string {
 	case untrusted:
 		return "send the CA of the server's certificate as tls_ca, and use a host name that the certificate has"
 
+	// The drivers' errors for missing TLS are recognized by their texts.
 	case strings.Contains(err.Error(), "server refused TLS") || strings.Contains(err.Error(), "server does not support TLS"):
 		return "the server has no TLS: turn it on there or, for a trial, decline it in connection_url (sslmode=disable, tls=false)"
 

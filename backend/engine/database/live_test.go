@@ -109,7 +109,7 @@ func TestS13_AConnectionStaysWithItsServerWhileLeasesNeedIt(t *testing.T) {
 
 			_, err := write(urls[2])
 			wantRefusal(t, err, `"main"`, "3 leases", "force=true")
-			if c, _, err := newRegistry(nil).loadConnection(store, "main"); err != nil || c.URL != urls[1] {
+			if c, err := connections.Get(store, "main"); err != nil || c.URL != urls[1] {
 				t.Errorf("after the refusal: got %v, %v; want the URL %s", c, err, urls[1])
 			}
 

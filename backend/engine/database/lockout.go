@@ -55,6 +55,11 @@ func (b *Backend) atEachConnection(ctx context.Context, batch []*backend.Destruc
 
 			first := logins[0]
 			errs[i] = b.pools.use(ctx, first.Store, poolKey{first.Mount.ID, first.data.Connection}, func(p *pool) (err error) {
+				// Only SQL servers take batches.
+				if p.SQL == nil {
+					return nil
+				}
+
 				counts[i], err = work(p, ctx, logins)
 				return err
 			})
@@ -87,7 +92,7 @@ func byConnection(batch []*backend.Destruction) (groups [][]dueLogin) {
 	return groups
 }
 
-// lockOut disables logins of the pool's connection, if its server can do so in batches.
+// lockOut disables logins of the pool's connection.
 func (p *pool) lockOut(ctx context.Context, logins []dueLogin) (int, error) {
 	// A login is left out if the connection leads to another kind of server by now.
 	var names []string
@@ -97,8 +102,7 @@ func (p *pool) lockOut(ctx context.Context, logins []dueLogin) (int, error) {
 		}
 	}
 
-	server, ok := p.Server.(dialect.Disabler)
-	if !ok || len(names) == 0 {
+	if len(names) == 0 {
 		return 0, nil
 	}
 	if at := p.lockOutHungAt.Load(); at != nil && time.Since(*at) < lockOutPause {
@@ -108,7 +112,7 @@ func (p *pool) lockOut(ctx context.Context, logins []dueLogin) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, lockOutTimeout)
 	defer cancel()
 	begun := time.Now()
-	n, err := server.LockOut(ctx, names)
+	n, err := p.SQL.LockOut(ctx, names)
 	if err == nil {
 		for _, l := range p.batchable(logins) {
 			l.Batchable = true

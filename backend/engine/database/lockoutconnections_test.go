@@ -31,17 +31,21 @@ type disabling struct {
 
 type lockOutFunc func(ctx context.Context, names []string) (int, error)
 
-func (f lockOutFunc) LockOut(ctx context.Context, names []string) (int, error) { return f(ctx, names) }
+type disablingServer struct {
+	memoryServer
+	lockOut lockOutFunc
+}
 
-func (d *disabling) Open(_ dial.Dialer, c *dialect.Connection) (dialect.Server, error) {
+func (s disablingServer) LockOut(ctx context.Context, names []string) (int, error) {
+	return s.lockOut(ctx, names)
+}
+
+func (d *disabling) Open(_ dial.Dialer, c *dialect.Connection) (dialect.SQLServer, error) {
 	plain := memoryServer{d.memory, c}
 	if d.byURL[c.URL] == nil {
 		return plain, nil
 	}
-	return struct {
-		memoryServer
-		lockOutFunc
-	}{plain, d.byURL[c.URL]}, nil
+	return disablingServer{plain, d.byURL[c.URL]}, nil
 }
 
 func TestLockOutIsNotHeldUpByAnotherConnection(t *testing.T) {
@@ -61,7 +65,7 @@ func TestLockOutIsNotHeldUpByAnotherConnection(t *testing.T) {
 		}}
 
 		m := mountBefore(t, "memory", nil)
-		m.engine = database.New(database.Options{Dialer: dialtest.New(t), Dialects: map[string]dialect.Dialect{"memory": d}})
+		m.engine = database.New(database.Options{Dialer: dialtest.New(t), Dialects: map[string]dialect.SQL{"memory": d}})
 		var logins []*login
 		for _, name := range []string{"hangs", "panics", "cannot", "works"} {
 			m.write("config/"+name, map[string]any{
@@ -107,7 +111,7 @@ func TestLockOutGoesOnOnceADropHasSucceeded(t *testing.T) {
 		}}
 
 		m := mountBefore(t, "memory", nil)
-		m.engine = database.New(database.Options{Dialer: dialtest.New(t), Dialects: map[string]dialect.Dialect{"memory": d}})
+		m.engine = database.New(database.Options{Dialer: dialtest.New(t), Dialects: map[string]dialect.SQL{"memory": d}})
 		m.write("config/main", map[string]any{
 			"plugin_name": "memory", "connection_url": "stalls", "username": "admin", "password": "secret", "allowed_roles": "*",
 		})

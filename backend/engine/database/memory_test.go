@@ -3,6 +3,7 @@ package database_test
 import (
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -12,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/dial"
 )
 
-// memory is a kind of database with one server, and none of the optional interfaces. It serves one call at a time.
+// memory is a kind of database with one server, which refuses no settings and never loses a change. It serves one call at a time.
 type memory struct {
 	users map[string]*memoryUser
 	drops []memoryDrop
@@ -50,7 +51,7 @@ func (*memory) Parse(_ dialect.Purpose, statements []string) (dialect.Script, er
 
 func (*memory) Address(c *dialect.Connection) string { return c.URL }
 
-func (m *memory) Open(_ dial.Dialer, c *dialect.Connection) (dialect.Server, error) {
+func (m *memory) Open(_ dial.Dialer, c *dialect.Connection) (dialect.SQLServer, error) {
 	return memoryServer{m, c}, nil
 }
 
@@ -67,6 +68,32 @@ func (*memory) Classify(err error) dialect.ErrorClass {
 	}
 	return dialect.ErrorClass{}
 }
+
+func (*memory) Options() ([]dialect.Option, string)                  { return nil, "" }
+func (*memory) CheckConnection(*dialect.Connection) error            { return nil }
+func (*memory) Adopt(*dialect.Connection) error                      { return nil }
+func (*memory) MayNameAccount(string) bool                           { return false }
+func (*memory) User(c *dialect.Connection) string                    { return c.Username }
+func (*memory) VerifiesTLS(*dialect.Connection) bool                 { return false }
+func (*memory) TLSRemedy() string                                    { return "" }
+func (*memory) TakesFromNode(*dialect.Connection) []dialect.Borrowed { return nil }
+func (*memory) NodeFiles() []string                                  { return nil }
+
+func (*memory) CheckComments(string) error                     { return nil }
+func (*memory) CheckStatements(dialect.Role) error             { return nil }
+func (*memory) CheckRole([]string) ([]string, error)           { return nil, nil }
+func (*memory) RoleAdvice(dialect.Role) []string               { return nil }
+func (*memory) CheckOwner(string, string) error                { return errors.ErrUnsupported }
+func (*memory) CheckIssue(*dialect.Connection, []string) error { return nil }
+
+func (*memory) CheckAccount(*dialect.Connection, string) error                    { return nil }
+func (*memory) CheckNewAccounts(*dialect.Connection, []string) ([]string, error)  { return nil, nil }
+func (*memory) CheckAlphabet(*dialect.Connection, string, []dialect.Script) error { return nil }
+func (*memory) CheckPassword(string, []dialect.Script) error                      { return nil }
+
+func (*memory) Verifier(io.Reader, string) (string, error) { return "", errors.ErrUnsupported }
+
+func (*memory) Retains([]string) bool { return false }
 
 // rights are the statements of memory.
 type rights []string
@@ -188,3 +215,36 @@ func (s memoryServer) alter(ctx context.Context, change *dialect.PasswordChange,
 func (s memoryServer) Accepts(_ context.Context, login dialect.Credential) error {
 	return s.accepts(login.Username, login.Password)
 }
+
+func (s memoryServer) RunID(ctx context.Context) (string, error) { return "memory", s.Ping(ctx) }
+
+func (s memoryServer) LoginStates(ctx context.Context, mark, after string, limit int) (logins []dialect.LoginState, err error) {
+	names, err := s.Names(ctx, mark, after, limit)
+	for _, name := range names {
+		logins = append(logins, dialect.LoginState{Name: name, Until: s.users[name].until})
+	}
+	return logins, err
+}
+
+// LockOut skips all logins, and so leaves them to Drop.
+func (memoryServer) LockOut(context.Context, []string) (int, error) { return 0, nil }
+
+func (memoryServer) StayAtReplicas(context.Context) {}
+func (memoryServer) CloseIdle()                     {}
+
+func (memoryServer) IsReadOnlyInRecovery() bool { return false }
+func (memoryServer) DropsInBulk() bool          { return false }
+func (memoryServer) DropUnused(context.Context, []string) (int, error) {
+	return 0, errors.ErrUnsupported
+}
+
+func (memoryServer) CheckUsers(context.Context, func() (logins, accounts []string)) ([]string, error) {
+	return nil, nil
+}
+
+func (memoryServer) ServerAdvice(context.Context, []dialect.Role) ([]dialect.Advice, error) {
+	return nil, nil
+}
+func (memoryServer) AccountAdvice(context.Context, string) string { return "" }
+
+func (memorySession) LacksToManageUsers(context.Context) (string, error) { return "", nil }

@@ -64,7 +64,7 @@ func (b *Backend) compareNodes(ctx context.Context, r *backend.Round) (next leas
 
 	compareErr := b.atEach(ctx, r, names, func(name string, p *pool) error {
 		// The pool has no nodes if the connection has just been replaced by one to another kind of server.
-		if p.nodes == nil {
+		if p.Nodes == nil {
 			return nil
 		}
 
@@ -128,7 +128,7 @@ type comparison struct {
 func (c *comparison) run(ctx context.Context) error {
 	// The listing comes before the leases are read. An intent is in the log before its user exists, so no new user looks like an orphan.
 	mark := backend.Mark(c.Cluster)
-	c.listing = c.pool.nodes.List(ctx, mark, dialect.PlainName(mark))
+	c.listing = c.pool.Nodes.List(ctx, mark, dialect.PlainName(mark))
 
 	// If only some nodes have responded, other calls may or may not work, so the connection's status is left as it is.
 	allOrNoneResponded := c.listing.Err() == nil || c.listing.Empty()
@@ -160,7 +160,7 @@ func (c *comparison) run(ctx context.Context) error {
 			`revoke those that were revoked since, then run "leasehold write -f %srepair/%s"`, leases(c.withheld), c.Mount.Path, c.name))
 	}
 
-	if err := errors.Join(c.listing.Err(), accountErr, changeErr, c.leaseErr, c.pool.nodes.Unusable()); err != nil {
+	if err := errors.Join(c.listing.Err(), accountErr, changeErr, c.leaseErr, c.pool.Nodes.Unusable()); err != nil {
 		return fmt.Errorf("connection %q: %w", c.name, err)
 	}
 	return nil
@@ -177,7 +177,7 @@ func (c *comparison) repairNodes(ctx context.Context, goal *dialect.Goal) error 
 
 // storeAnnounced stores the addresses of the discovered nodes with the connection, if they have changed (see announcedKey).
 func (c *comparison) storeAnnounced(ctx context.Context) error {
-	found := c.pool.nodes.Announced()
+	found := c.pool.Nodes.Announced()
 	if slices.Equal(found, c.pool.conn.announced()) || c.Allowed() != nil {
 		return nil
 	}
@@ -307,7 +307,7 @@ func (c *comparison) decrypt(le *lease.Lease) (*leasedUser, error) {
 
 	u.user = &dialect.User{Name: le.ExternalName(), Hash: data.Repair.Hash, Rules: rules, Replaced: data.Repair.Replaced}
 	u.lineage = data.Repair.Lineage
-	u.harm = c.pool.nodes.CheckUser(u.user, le.ID)
+	u.harm = c.pool.Nodes.CheckUser(u.user, le.ID)
 	return u, nil
 }
 

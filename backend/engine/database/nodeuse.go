@@ -12,8 +12,8 @@ import (
 // nodeUses returns what a connection takes from Leasehold's own nodes, such as files and sockets, once for each of its servers. The account
 // is a part of a use, because a server that trusts a socket or a certificate may let it in under any name.
 func (c *connection) nodeUses(name string) (uses []backend.NodeUse) {
-	d, ok := c.dialect().(dialect.NodeUser)
-	if !ok {
+	d := c.dialect()
+	if d == nil {
 		return nil
 	}
 
@@ -47,8 +47,8 @@ func (c *connection) isHiddenFrom(req *backend.Request) bool {
 
 // isCompletedByNode reports whether the nodes' variables or files may supply the server, the account or the database.
 func (c *connection) isCompletedByNode() bool {
-	d, ok := c.dialect().(dialect.NodeUser)
-	return ok && slices.ContainsFunc(d.TakesFromNode(c.settings()), func(b dialect.Borrowed) bool { return b.Completes })
+	d := c.dialect()
+	return d != nil && slices.ContainsFunc(d.TakesFromNode(c.settings()), func(b dialect.Borrowed) bool { return b.Completes })
 }
 
 // shownAddress returns the connection's address for a response.

@@ -72,7 +72,7 @@ func (c *connection) readOptions(in *field.Reader) {
 // showOptions adds the options to the details of a connection, except those that are secrets.
 func (c *connection) showOptions(details map[string]any) {
 	var own []dialect.Option
-	if d, ok := c.dialect().(dialect.Configurable); ok {
+	if d := c.dialect(); d != nil {
 		own, _ = d.Options()
 	}
 
@@ -114,8 +114,8 @@ type foreignOption struct {
 // foreignOptions returns the options of the other dialects.
 func (c *connection) foreignOptions() (foreign []foreignOption) {
 	for _, d := range c.dialects.all {
-		if other, ok := d.(dialect.Configurable); ok && d != c.dialect() {
-			options, products := other.Options()
+		if d != c.dialect() {
+			options, products := d.Options()
 			for _, o := range options {
 				if !o.Shared {
 					foreign = append(foreign, foreignOption{o, products})

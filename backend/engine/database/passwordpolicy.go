@@ -159,16 +159,10 @@ func (c *connection) checkPassword(password string, scripts ...dialect.Script) e
 	if err := c.checkAlphabet(password, scripts...); err != nil || c.hashed() {
 		return err
 	}
-	if checker, ok := c.dialect().(dialect.PasswordChecker); ok {
-		return checker.CheckPassword(password, scripts)
-	}
-	return nil
+	return c.dialect().CheckPassword(password, scripts)
 }
 
 // checkAlphabet returns an error if a password of these characters might be taken for SQL in a statement, or might not log in.
 func (c *connection) checkAlphabet(alphabet string, scripts ...dialect.Script) error {
-	if checker, ok := c.dialect().(dialect.PasswordChecker); ok {
-		return checker.CheckAlphabet(c.settings(), alphabet, scripts)
-	}
-	return nil
+	return c.dialect().CheckAlphabet(c.settings(), alphabet, scripts)
 }

@@ -3,23 +3,18 @@ package database
 import (
 	"context"
 	"slices"
-
-	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
 // The nodes of a dialect.Distributed may forget the rotations of the connection's own account when they restart. This file keeps such a
 // connection able to log in, and revertedaccount.go sets the rotated password again.
 
 // distributed reports whether the connection's dialect is a dialect.Distributed, as that of Redis is.
-func (c *connection) distributed() bool {
-	_, ok := c.dialect().(dialect.Distributed)
-	return ok
-}
+func (c *connection) distributed() bool { return c.kind.Distributed != nil }
 
 // keepsNodes reports whether a connection still leads to the nodes to which it led before, so that its leases can be ended.
 func (c *connection) keepsNodes(before *connection) bool {
-	d, ok := c.dialect().(dialect.Distributed)
-	return ok && c.dialect() == before.dialect() && d.KeepsNodes(before.settings(), c.settings())
+	d := c.kind.Distributed
+	return d != nil && c.dialect() == before.dialect() && d.KeepsNodes(before.settings(), c.settings())
 }
 
 // knownPasswords returns the passwords with which the account may log in: those of passwords, and then the one that an operator wrote,
@@ -35,8 +30,8 @@ func (c *connection) knownPasswords() []string {
 // Sentinel. That could be the only one that works there after a restart, so the nodes first save the present one in its place.
 func (r *rootRotation) replaceSavedPasswords(ctx context.Context) error {
 	// With persistence, each rotation replaces what the nodes have saved.
-	d, ok := r.dialect.(dialect.Distributed)
-	if !ok || d.SavesUsers(r.own.conn.settings()) {
+	d := r.own.conn.kind.Distributed
+	if d == nil || d.SavesUsers(r.own.conn.settings()) {
 		return nil
 	}
 

@@ -33,8 +33,7 @@ type pools struct {
 
 // pool is the dialect's Server for one version of a connection, with what the engine remembers about it.
 type pool struct {
-	dialect.Server
-	nodes   dialect.Nodes // the same server; nil unless its dialect is distributed
+	dialect.Opened
 	dialect dialect.Dialect
 	conn    *connection     // the settings with which the pool was opened
 	version backend.Version // their version in the store
@@ -93,11 +92,10 @@ func (ps *pools) get(store backend.Store, key poolKey) (*pool, error) {
 		// A new connection that the server accepts ends the pause that follows a wrong password.
 		settings := c.settings()
 		settings.LoggedIn = func() { p.refusal.Store(nil) }
-		if p.Server, err = d.Open(ps.dialer, settings); err != nil {
+		if p.Opened, err = c.kind.Open(ps.dialer, settings); err != nil {
 			return nil, err
 		}
 
-		p.nodes, _ = p.Server.(dialect.Nodes)
 		ps.open[key] = p
 	}
 
@@ -189,10 +187,8 @@ func (ps *pools) drop(key poolKey) {
 
 // closeIdle closes the sessions of a connection's pool that no call is using, if it leads to an SQL server.
 func (ps *pools) closeIdle(key poolKey) {
-	if p := ps.find(key); p != nil {
-		if server, ok := p.Server.(dialect.Replicated); ok {
-			server.CloseIdle()
-		}
+	if p := ps.find(key); p != nil && p.SQL != nil {
+		p.SQL.CloseIdle()
 	}
 }
 

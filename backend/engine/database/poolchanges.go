@@ -10,7 +10,7 @@ import (
 // to the others, if it has more than one, so that leases are still renewed and sessions are still ended.
 func (p *pool) change(ctx context.Context, call func() error) error {
 	// The nodes of a distributed dialect have no locks that could hold a call up.
-	if p.nodes != nil {
+	if p.Nodes != nil {
 		return call()
 	}
 
@@ -50,12 +50,12 @@ func (p *pool) Drop(ctx context.Context, l *dialect.Login) error {
 	return p.Server.Drop(ctx, l)
 }
 
-// loginStates returns a page of logins, with their states if the server is a dialect.Replicated, and otherwise with only their names. It is
+// loginStates returns a page of logins, with their states if the server is a dialect.SQLServer, and otherwise with only their names. It is
 // limited like a change, because in MariaDB it waits behind a change that waits for a backup.
 func (p *pool) loginStates(ctx context.Context, mark, after string, limit int) (logins []dialect.LoginState, err error) {
 	err = p.change(ctx, func() error {
-		if server, ok := p.Server.(dialect.Replicated); ok {
-			logins, err = server.LoginStates(ctx, mark, after, limit)
+		if p.SQL != nil {
+			logins, err = p.SQL.LoginStates(ctx, mark, after, limit)
 			return err
 		}
 

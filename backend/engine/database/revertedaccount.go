@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
 // A Redis node that restarts has the password of its file, which may be one that rotate-root has replaced. The comparison then sets the
@@ -36,8 +34,7 @@ func (c *connection) retiredPasswords() []string {
 // restoreAccount gives the account its current password at the nodes that have returned to a retired one. What a freeze or a rotation
 // prevents is left to a later round.
 func (c *comparison) restoreAccount(ctx context.Context) error {
-	nodes, ok := c.listing.(dialect.Revertible)
-	if !ok || !nodes.MayHaveReverted() {
+	if !c.listing.MayHaveReverted() {
 		return nil
 	}
 
@@ -58,7 +55,7 @@ func (c *comparison) restoreAccount(ctx context.Context) error {
 
 	// A rotation may have ended during the wait.
 	if err = c.mayChangeAccount(ctx); err == nil {
-		err = nodes.RestoreAccount(ctx, conn.Password, retired, func() error { return c.mayChangeAccount(ctx) })
+		err = c.listing.RestoreAccount(ctx, conn.Password, retired, func() error { return c.mayChangeAccount(ctx) })
 	}
 	if err != nil && !errors.Is(err, errOutdated) {
 		return fmt.Errorf("set the password of the last rotate-root again: %w", err)

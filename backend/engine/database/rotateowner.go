@@ -4,19 +4,13 @@ import (
 	"context"
 	"slices"
 
-	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // checkOwnAccount returns an error if nothing shows that the account of a rotation is meant for Leasehold. One that can do none of
 // Leasehold's work is somebody else's, such as that of the applications, and the rotation would lock them out.
 func (r *rootRotation) checkOwnAccount(ctx context.Context) error {
-	manager, ok := r.session.(dialect.UserManager)
-	if !ok {
-		return nil
-	}
-
-	missing, err := manager.LacksToManageUsers(ctx)
+	missing, err := r.session.LacksToManageUsers(ctx)
 	if err != nil {
 		return r.failure("read the rights of the account", err)
 	}

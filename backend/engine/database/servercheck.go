@@ -80,10 +80,9 @@ func (c *serverCheck) run(ctx context.Context) error {
 
 // connect logs in and sets c.runID. It returns the server to use for the rest of the check, or nil if the run is not known. It opens a
 // session of its own, since those of the pool may still lead to a former primary.
-func (c *serverCheck) connect(ctx context.Context, p *pool) (server dialect.Replicated, closeServer func(), err error) {
+func (c *serverCheck) connect(ctx context.Context, p *pool) (server dialect.SQLServer, closeServer func(), err error) {
 	// There is nothing to check if the server is not of a kind that can lose changes.
-	pooled, ok := p.Server.(dialect.Replicated)
-	if !ok {
+	if p.SQL == nil {
 		c.complete = true
 		return nil, nil, nil
 	}
@@ -91,7 +90,7 @@ func (c *serverCheck) connect(ctx context.Context, p *pool) (server dialect.Repl
 	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
 	defer cancel()
 
-	var own dialect.Server
+	var own dialect.SQLServer
 	closeServer = func() {
 		if own != nil {
 			own.Close()
@@ -106,7 +105,7 @@ func (c *serverCheck) connect(ctx context.Context, p *pool) (server dialect.Repl
 		if own, err = p.openWith(c.engine, password); err != nil {
 			return &dialect.ConnectError{Err: err}
 		}
-		server, lastPassword = own.(dialect.Replicated), password
+		server, lastPassword = own, password
 		id, err = server.RunID(ctx)
 		return err
 	})
@@ -128,8 +127,8 @@ func (c *serverCheck) connect(ctx context.Context, p *pool) (server dialect.Repl
 
 	// A full server can still be asked through the session that is kept there.
 	if c.login == serverFull && c.engine.watches.keepsSession(c.key()) {
-		server = pooled
-		id, err = pooled.RunID(ctx)
+		server = p.SQL
+		id, err = p.SQL.RunID(ctx)
 	}
 
 	c.timedOut = errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil
@@ -141,15 +140,17 @@ func (c *serverCheck) connect(ctx context.Context, p *pool) (server dialect.Repl
 }
 
 // openWith returns a server that logs in with one password only, keeps one session open between its calls, and leaves the replicas out.
-func (p *pool) openWith(b *Backend, password string) (dialect.Server, error) {
+func (p *pool) openWith(b *Backend, password string) (dialect.SQLServer, error) {
 	settings := p.conn.settings()
 	settings.Password, settings.Passwords = password, []string{password}
 	settings.MaxIdle = 1
 	settings.Replicas = nil
-	return p.dialect.Open(b.dialer, settings)
+
+	opened, err := p.conn.kind.Open(b.dialer, settings)
+	return opened.SQL, err
 }
 
-// interpret turns the result of dialect.Replicated.RunID into the ID of a run, or into the error that an operator should see. It returns
+// interpret turns the result of dialect.SQLServer.RunID into the ID of a run, or into the error that an operator should see. It returns
 // neither for a failure that only a requested check reports.
 func (c *serverCheck) interpret(p *pool, id string, err error) (string, error) {
 	class := p.dialect.Classify(err)
@@ -177,7 +178,7 @@ func (c *serverCheck) interpret(p *pool, id string, err error) (string, error) {
 }
 
 // compare brings the connection's record up to date. What is left to find out is stored too, so any leader can go on.
-func (c *serverCheck) compare(ctx context.Context, p *pool, server dialect.Replicated) error {
+func (c *serverCheck) compare(ctx context.Context, p *pool, server dialect.SQLServer) error {
 	record, err := loadServerRecord(c.Store, c.name)
 	if err != nil {
 		return err
@@ -258,7 +259,7 @@ func (c *serverCheck) noteRun(ctx context.Context, record *serverRecord) error {
 }
 
 // recordLogins compares the logins, disables those that a change of server has brought back, and counts what is left for an operator.
-func (c *serverCheck) recordLogins(ctx context.Context, p *pool, server dialect.Replicated, record *serverRecord) (err error) {
+func (c *serverCheck) recordLogins(ctx context.Context, p *pool, server dialect.SQLServer, record *serverRecord) (err error) {
 	if c.logins, err = c.compareLogins(ctx, p, server, record.Ended); err != nil {
 		return err
 	}

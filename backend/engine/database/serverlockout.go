@@ -14,8 +14,8 @@ import (
 // comparisons that follow the change, so a login that an administrator opens again stays open until the next one.
 
 // loginsToLockOut returns those of the compared logins that are to be disabled, if the comparison is one that follows a change of server.
-func (c *serverCheck) loginsToLockOut(server dialect.Replicated, record *serverRecord) (ended []loginDifference) {
-	if _, ok := server.(dialect.ReadOnlyInRecovery); !ok || !record.needsComparison(c.began) {
+func (c *serverCheck) loginsToLockOut(server dialect.SQLServer, record *serverRecord) (ended []loginDifference) {
+	if !server.IsReadOnlyInRecovery() || !record.needsComparison(c.began) {
 		return nil
 	}
 
@@ -45,15 +45,14 @@ func (c *serverCheck) lockOut(ctx context.Context, logins []loginDifference) err
 
 	// The check's own server has no replicas, and the pool with which it began may lead to the former primary.
 	err := c.engine.pools.use(ctx, c.Store, c.key(), func(p *pool) error {
-		server, ok := p.Server.(dialect.ReadOnlyInRecovery)
-		if !ok {
+		if p.SQL == nil || !p.SQL.IsReadOnlyInRecovery() {
 			return nil
 		}
 		defer p.noteWrite()
 
 		ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 		defer cancel()
-		if _, err := server.LockOut(ctx, names); err != nil {
+		if _, err := p.SQL.LockOut(ctx, names); err != nil {
 			return p.conn.failure("disable the logins of ended leases", err)
 		}
 		return nil

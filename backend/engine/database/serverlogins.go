@@ -47,7 +47,7 @@ func (d loginDifference) works() bool {
 // compareLogins returns the logins of the server that differ from their leases, sorted by name. remembered are ended ones that an
 // earlier check has found.
 func (c *serverCheck) compareLogins(
-	ctx context.Context, p *pool, server dialect.Replicated, remembered []endedLogin,
+	ctx context.Context, p *pool, server dialect.SQLServer, remembered []endedLogin,
 ) ([]loginDifference, error) {
 	logins, err := c.listLogins(ctx, p, server)
 	if err != nil {
@@ -81,7 +81,7 @@ func (c *serverCheck) compareLogins(
 }
 
 // listLogins returns the logins with the cluster's mark, by name.
-func (c *serverCheck) listLogins(ctx context.Context, p *pool, server dialect.Replicated) (map[string]backend.Item, error) {
+func (c *serverCheck) listLogins(ctx context.Context, p *pool, server dialect.SQLServer) (map[string]backend.Item, error) {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 

@@ -84,7 +84,7 @@ func (c *loginCounts) add(login loginDifference) {
 	}
 }
 
-// runs are results of dialect.Replicated.RunID: the latest first, none twice, and at most maxRuns.
+// runs are results of dialect.SQLServer.RunID: the latest first, none twice, and at most maxRuns.
 type runs []string
 
 // with returns a copy of r that has id as the latest run.

@@ -47,8 +47,8 @@ type overlapEnd struct {
 // noteOverlapEnd records that the server has confirmed the end of the role's overlap. A failure is ignored, because the record only
 // serves a warning, and must not keep the overlap open.
 func (s *staticRun) noteOverlapEnd(ctx context.Context) {
-	server, ok := s.pool.Server.(dialect.Replicated)
-	if !ok || !canCheckServers(s.req) {
+	server := s.pool.SQL
+	if server == nil || !canCheckServers(s.req) {
 		return
 	}
 	end := &overlapEnd{Connection: s.role.Connection, Rotated: s.role.Rotated, Time: s.req.CurrentTime()}
@@ -65,8 +65,8 @@ func (s *staticRun) noteOverlapEnd(ctx context.Context) {
 
 // serverChangedSince reports whether the role's connection is known to lead to another run of a server than it did at a time.
 func (s *staticRun) serverChangedSince(ctx context.Context, since lease.Time) (bool, error) {
-	server, ok := s.pool.Server.(dialect.Replicated)
-	if !ok {
+	server := s.pool.SQL
+	if server == nil {
 		return false, nil
 	}
 
@@ -163,7 +163,7 @@ func (c *serverCheck) eachOverlapEnd(fn func(role string, end *overlapEnd) error
 }
 
 // checkStaticRoles tries the passwords that are due. Those for which it gets no response stay in record.Untried.
-func (c *serverCheck) checkStaticRoles(ctx context.Context, p *pool, server dialect.Replicated, record *serverRecord) error {
+func (c *serverCheck) checkStaticRoles(ctx context.Context, p *pool, server dialect.SQLServer, record *serverRecord) error {
 	if err := c.forgetOverlapEnds(ctx); err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func (c *serverCheck) rolesToTry(record *serverRecord) ([]string, error) {
 
 // tryPassword logs in with the current password of a role, and records whether the server refuses it. It reports whether there is no
 // need to try again. The caller holds the role's lock.
-func (c *serverCheck) tryPassword(ctx context.Context, p *pool, server dialect.Replicated, name string) (done bool, err error) {
+func (c *serverCheck) tryPassword(ctx context.Context, p *pool, server dialect.SQLServer, name string) (done bool, err error) {
 	r, err := staticRoles.Get(c.Store, name)
 	if err != nil {
 		return false, err
@@ -262,7 +262,7 @@ func (c *serverCheck) tryPassword(ctx context.Context, p *pool, server dialect.R
 }
 
 // isDisabled reports whether a server says that an account is disabled. After an error without a result, it reports false.
-func isDisabled(ctx context.Context, server dialect.Replicated, username string) bool {
+func isDisabled(ctx context.Context, server dialect.SQLServer, username string) bool {
 	// LoginStates finds all names that contain this one. Many may sort before it, so the page begins after the name without its last
 	// character.
 	_, last := utf8.DecodeLastRuneInString(username)

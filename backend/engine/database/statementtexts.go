@@ -19,13 +19,12 @@ func decoded(texts []string) (plain []string) {
 
 // checkComments returns an error if a comment would swallow one of the statements. d may be nil.
 func checkComments(d dialect.Dialect, p dialect.Purpose, texts []string) error {
-	checker, ok := d.(dialect.CommentChecker)
-	if !ok {
+	if d == nil {
 		return nil
 	}
 
 	for _, text := range texts {
-		if err := checker.CheckComments(text); err != nil {
+		if err := d.CheckComments(text); err != nil {
 			return lease.Unsafef("%s: %s", p.Field(), err)
 		}
 	}
@@ -52,7 +51,7 @@ func (b *Backend) textDefects(store backend.Store) (found []backend.Defect) {
 
 	names, _ = roles.Names(store)
 	for _, name := range names {
-		if r, _ := roles.Get(store, name); r != nil {
+		if r, _ := roles.Get(store, name); r != nil && dialects[r.Connection] != nil {
 			_, err := r.validate([]dialect.Dialect{dialects[r.Connection]})
 			report(roles.Prefix+name, err)
 		}

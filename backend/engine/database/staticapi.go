@@ -92,12 +92,9 @@ func requestedRun(req *backend.Request, name string, r *staticRole) *staticRun {
 // checkMayRotate returns an error in the hold after a restore, and in a freeze. It does for a request what Round.Allowed does for the
 // leader's loop.
 func checkMayRotate(req *backend.Request) error {
-	// The type of Origin promises only a lineage, but the Origin of a running node also tells whether there is a hold.
-	if origin, ok := req.Origin.(interface{ Restored() (string, bool) }); ok {
-		if _, held := origin.Restored(); held {
-			return lease.Errorf(lease.Conflict, "after a restore or recovery, no password is rotated until an operator releases "+
-				"the hold (leasehold operator raft snapshot release)")
-		}
+	if req.IsHeld() {
+		return lease.Errorf(lease.Conflict, "after a restore or recovery, no password is rotated until an operator releases "+
+			"the hold (leasehold operator raft snapshot release)")
 	}
 	if req.Mount.IsFrozen(req.Now) {
 		return lease.Errorf(lease.Conflict, "%s is frozen, and no password is rotated until it is thawed", req.Mount.Path)

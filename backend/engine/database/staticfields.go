@@ -250,7 +250,7 @@ func checkStaticUsername(c *connection, cluster, name string) error {
 			"when they have no lease: use another account", name)
 	}
 
-	return c.checkAccount(name)
+	return asInvalid(c.dialect().CheckAccount(c.settings(), name))
 }
 
 var errOnePassword = lease.Errorf(lease.Invalid, "overlap: an account of this server has only one password: send two accounts in usernames")

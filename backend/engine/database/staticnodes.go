@@ -104,7 +104,7 @@ func (b *Backend) checkStaticUsers(ctx context.Context, round *backend.Round) (n
 func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, p *pool, all []namedRole) (repairErr, nodeErr error) {
 	// The pool has no nodes if the connection has just been replaced by one to another kind of server.
 	roles := slices.DeleteFunc(slices.Clone(all), func(r namedRole) bool { return !r.enforced(round.Lineage()) })
-	if len(roles) == 0 || p.nodes == nil {
+	if len(roles) == 0 || p.Nodes == nil {
 		return nil, nil
 	}
 
@@ -115,8 +115,8 @@ func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, 
 		logins = append(logins, r.Current)
 		fullyKnown = append(fullyKnown, r.fullyKnownUsers(round.Now)...)
 	}
-	refusals, nodeErr := p.nodes.Refusals(ctx, logins)
-	unsettled := p.nodes.Unsettled(ctx, fullyKnown)
+	refusals, nodeErr := p.Nodes.Refusals(ctx, logins)
+	unsettled := p.Nodes.Unsettled(ctx, fullyKnown)
 
 	precautions := 0
 	for i, r := range roles {
@@ -172,7 +172,7 @@ func (p *pool) repairRole(ctx context.Context, round *backend.Round, name string
 	}
 
 	// A user that is disabled refuses even the right password, so the repair is tested.
-	refusals, _ := p.nodes.Refusals(ctx, []dialect.Credential{tried})
+	refusals, _ := p.Nodes.Refusals(ctx, []dialect.Credential{tried})
 	if refusals[0] != nil {
 		return cmp.Or(err, fmt.Errorf("its password was set again, and its user may be off: %w", refusals[0]))
 	}
@@ -182,7 +182,7 @@ func (p *pool) repairRole(ctx context.Context, round *backend.Round, name string
 	if err == nil || frozen {
 		return nil
 	}
-	if unsettled := p.nodes.Unsettled(ctx, r.fullyKnownUsers(now)); len(unsettled) > 0 {
+	if unsettled := p.Nodes.Unsettled(ctx, r.fullyKnownUsers(now)); len(unsettled) > 0 {
 		return err
 	}
 	return nil
@@ -195,10 +195,10 @@ func (p *pool) repairUser(ctx context.Context, r *staticRole, username string, n
 	// Clients may hold passwords that are not stored, so at a node that accepts the current one, passwords are only added.
 	if r.fullyKnownUsers(now) == nil {
 		onlyAdd := dialect.Passwords{Username: username, List: want.List}
-		return p.nodes.SetPasswordsByLogin(ctx, r.Current, onlyAdd, want, leads)
+		return p.Nodes.SetPasswordsByLogin(ctx, r.Current, onlyAdd, want, leads)
 	}
 
-	err := p.nodes.SetPasswords(ctx, want, leads)
+	err := p.Nodes.SetPasswords(ctx, want, leads)
 
 	// An account without any valid password is a former one. A node's file may have opened it again, so somebody may have logged in.
 	if len(want.List) == 0 {
@@ -217,5 +217,5 @@ func (p *pool) addShownPasswords(ctx context.Context, r *staticRole, username st
 	if len(list) == 0 {
 		return nil
 	}
-	return p.nodes.SetPasswords(ctx, dialect.Passwords{Username: username, List: list}, leads)
+	return p.Nodes.SetPasswords(ctx, dialect.Passwords{Username: username, List: list}, leads)
 }

@@ -234,5 +234,5 @@ func (s *staticRun) discardAtNodes(ctx context.Context) error {
 	// purpose. Such a node only loses the former password.
 	ifAccepted := dialect.Passwords{Username: r.Current.Username, List: []string{r.Current.Password}, Only: true}
 	ifRefused := dialect.Passwords{Username: r.Current.Username, Without: r.Former.Password}
-	return s.pool.nodes.SetPasswordsByLogin(ctx, r.Current, ifAccepted, ifRefused, commit)
+	return s.pool.Nodes.SetPasswordsByLogin(ctx, r.Current, ifAccepted, ifRefused, commit)
 }

@@ -283,8 +283,7 @@ func (s *staticRun) doLastStep(ctx context.Context, last step, o observation) er
 
 	// An account that an administrator has disabled may well have the right password.
 	case reportRefusal:
-		server, hasStates := s.pool.Server.(dialect.Replicated)
-		disabled := hasStates && isDisabled(ctx, server, r.Current.Username)
+		disabled := s.pool.SQL != nil && isDisabled(ctx, s.pool.SQL, r.Current.Username)
 		return s.update(ctx, func(r *staticRole) {
 			r.Refused = !disabled
 			r.CheckAt = never

@@ -67,7 +67,7 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, data *leaseDat
 	// If the lease is already active, its login only gets a new password. At an SQL server, the lease no longer has the statements to
 	// create the login, so that must still exist.
 	login := &dialect.Login{Name: in.ExternalName, Until: in.ExpireTime, Living: in.Living, Older: data.Older}
-	if in.Living && p.nodes == nil {
+	if in.Living && p.Nodes == nil {
 		err = p.requireLogin(ctx, in, data)
 	} else {
 		login.Script, login.Rollback, err = data.creationScripts(p.dialect)
@@ -91,8 +91,8 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, data *leaseDat
 	}
 
 	// The password is never stored, but its hash is enough to create the user again at a Redis node that loses it.
-	if p.nodes != nil {
-		data.Repair = &repairable{Hash: p.nodes.Hash(password), Lineage: in.Request.LeaseLineage(), Replaced: in.Living || in.Repeated}
+	if p.Nodes != nil {
+		data.Repair = &repairable{Hash: p.Nodes.Hash(password), Lineage: in.Request.LeaseLineage(), Replaced: in.Living || in.Repeated}
 	}
 
 	// The drop will need these to narrow down which sessions can be the login's.
@@ -206,7 +206,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 
 		// An orphan has no lease to show that its drop has begun, so that is recorded. Otherwise an interrupted drop would leave a disabled
 		// login that looks like one that is kept on purpose. Only an SQL server tells that a login is disabled.
-		if _, hasStates := p.Server.(dialect.Replicated); hasStates && d.LeaseID == "" {
+		if p.SQL != nil && d.LeaseID == "" {
 			return recordingDrop(ctx, d.Store, d.ExternalName, drop)
 		}
 		return drop()
@@ -269,7 +269,7 @@ func (p *pool) dropLogin(ctx context.Context, d *backend.Destruction, data *leas
 
 // checkPlugin returns an error if the connection now leads to another kind of server than when the lease was issued.
 func (data *leaseData) checkPlugin(p *pool) error {
-	if p.conn.dialects.byPlugin[data.Plugin] == p.dialect {
+	if p.conn.dialects.byPlugin[data.Plugin].Dialect == p.dialect {
 		return nil
 	}
 	return fmt.Errorf("the login was created with %s, but connection %q now uses %s: restore its earlier settings",

@@ -57,14 +57,14 @@ func (c *connection) declinesTLS() bool { return c.Sent.Details[tlsField] == fal
 
 // verifiesWith reports whether the connection would verify its servers if it had a demand.
 func (c *connection) verifiesWith(demand dialect.TLSDemand) bool {
-	verifier, ok := c.dialect().(dialect.TLSVerifier)
-	if !ok {
+	d := c.dialect()
+	if d == nil {
 		return false
 	}
 
 	settings := c.settings()
 	settings.TLS.Demand = demand
-	return verifier.VerifiesTLS(settings)
+	return d.VerifiesTLS(settings)
 }
 
 // addsTLS reports whether a demand makes the connection verify servers that its other settings would not.
@@ -92,5 +92,5 @@ func (c *connection) tlsRemedy(err error) string {
 	if !isOfTLS || !c.addsTLS(c.TLSDemand) {
 		return ""
 	}
-	return "; this connection requires TLS with a certificate that names the host: " + c.dialect().(dialect.TLSVerifier).TLSRemedy()
+	return "; this connection requires TLS with a certificate that names the host: " + c.dialect().TLSRemedy()
 }

@@ -48,7 +48,7 @@ func TestTheDefaultOfTLSWaitsForItsLevel(t *testing.T) {
 		}
 		maps.Copy(params, c.more)
 
-		conn := &connection{dialects: newRegistry(nil)}
+		conn := ofPlugin("")
 		in := conn.dialects.connectionFields.Read(params)
 		if err := conn.read(in); err != nil {
 			t.Fatal(err)

@@ -12,11 +12,6 @@ import (
 // adoptURL checks the connection's URL. If the URL was sent with this write and contains an account, it moves that to Username and
 // Password, where it replaces the stored one.
 func (c *connection) adoptURL(in *field.Reader) error {
-	parser, ok := c.dialect().(dialect.URLParser)
-	if !ok {
-		return nil
-	}
-
 	// Adopt refuses an account in the URL that differs from the fields. It must be compared with the fields of this write only, and not
 	// with the stored ones.
 	sent := c.settings()
@@ -24,7 +19,7 @@ func (c *connection) adoptURL(in *field.Reader) error {
 	if in.Has("connection_url") {
 		sent.Username, sent.Password = in.String("username"), in.String("password")
 	}
-	if err := parser.Adopt(sent); err != nil || !in.Has("connection_url") {
+	if err := c.dialect().Adopt(sent); err != nil || !in.Has("connection_url") {
 		return err
 	}
 
@@ -55,18 +50,17 @@ func (reg *registry) accountInURL(params map[string]any) map[string]any {
 	}
 
 	possible := reg.all
-	if plugin, _ := params["plugin_name"].(string); reg.byPlugin[plugin] != nil {
-		possible = []dialect.Dialect{reg.byPlugin[plugin]}
+	if plugin, _ := params["plugin_name"].(string); reg.byPlugin[plugin].Dialect != nil {
+		possible = []dialect.Dialect{reg.byPlugin[plugin].Dialect}
 	}
 
 	var users, passwords []any
 	for _, d := range possible {
 		c := &dialect.Connection{URL: text}
-		parser, ok := d.(dialect.URLParser)
-		if !ok || !parser.MayNameAccount(text) || parser.Adopt(c) != nil {
+		if !d.MayNameAccount(text) || d.Adopt(c) != nil {
 			continue
 		}
-		if user := parser.User(c); user != "" {
+		if user := d.User(c); user != "" {
 			users = append(users, user)
 		}
 		if c.Password != "" {
@@ -85,7 +79,6 @@ func (reg *registry) accountInURL(params map[string]any) map[string]any {
 
 // namesOnlyUser reports whether a URL contains the name of the account, but not its password. d may be nil.
 func namesOnlyUser(d dialect.Dialect, url string) bool {
-	parser, ok := d.(dialect.URLParser)
 	c := &dialect.Connection{URL: url}
-	return ok && url != "" && len(url) <= dialect.MaxText && parser.Adopt(c) == nil && c.Username != "" && c.Password == ""
+	return d != nil && url != "" && len(url) <= dialect.MaxText && d.Adopt(c) == nil && c.Username != "" && c.Password == ""
 }

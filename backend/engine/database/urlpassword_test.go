@@ -12,7 +12,7 @@ import (
 
 // What stays in a URL is looked up, shown and quoted in errors. So a password is either moved out of it completely, or refused.
 func TestAPasswordInAURLIsNeverSplit(t *testing.T) {
-	for form, parser := range map[string]dialect.URLParser{
+	for form, parser := range map[string]dialect.Connections{
 		"postgresql://bob:PASSWORD@db:5432/app?sslmode=disable": postgres.Dialect{},
 		"postgresql://{{username}}:PASSWORD@db":                 postgres.Dialect{},
 		"bob:PASSWORD@tcp(db:3306)/app":                         mysql.Dialect{},

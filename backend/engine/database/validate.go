@@ -6,23 +6,12 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// This file runs the checks of the optional interfaces dialect.Validator, dialect.StatementChecker and dialect.Reassigner. If a dialect
-// lacks the interface, they pass, except that reassign_owned_to is refused.
-
 // asInvalid turns a dialect's error into one with the code lease.Invalid. It returns nil for nil.
 func asInvalid(err error) error {
 	if err == nil {
 		return nil
 	}
 	return lease.Errorf(lease.Invalid, "%s", err)
-}
-
-// validate returns an error for settings that the connection's dialect refuses.
-func (c *connection) validate() error {
-	if v, ok := c.dialect().(dialect.Validator); ok {
-		return asInvalid(v.CheckConnection(c.settings()))
-	}
-	return nil
 }
 
 // validate checks the statements of a role that is being written, with each dialect that its connection may have.
@@ -34,13 +23,11 @@ func (r *role) validate(candidates []dialect.Dialect) (advice []string, err erro
 			}
 		}
 
-		if v, ok := d.(dialect.Validator); ok {
-			more, err := v.CheckRole(r.Creation)
-			if err != nil {
-				return nil, lease.Unsafef("%s", err)
-			}
-			advice = append(advice, more...)
+		more, err := d.CheckRole(r.Creation)
+		if err != nil {
+			return nil, lease.Unsafef("%s", err)
 		}
+		advice = append(advice, more...)
 	}
 	return advice, nil
 }
@@ -64,45 +51,40 @@ func (r *staticRole) checkStatements(c *connection) error {
 	return checkStatements(c.dialect(), dialect.Role{Account: c.user(), Scripts: scripts})
 }
 
+// checkStatements returns an error if a dialect finds the statements of a role unsafe.
 func checkStatements(d dialect.Dialect, role dialect.Role) error {
-	if checker, ok := d.(dialect.StatementChecker); ok {
-		if err := checker.CheckStatements(role); err != nil {
-			return lease.Unsafef("%s", err)
-		}
+	if err := d.CheckStatements(role); err != nil {
+		return lease.Unsafef("%s", err)
 	}
 	return nil
 }
 
 // checkOwner checks the new owner that the role names for the objects of its logins. account is "" if the connection does not exist yet.
-func (r *role) checkOwner(account string, candidates []dialect.Dialect) error {
+func (r *role) checkOwner(reg *registry, account string, candidates []dialect.Dialect) error {
 	if r.Owner == "" {
 		return nil
 	}
 
 	for _, d := range candidates {
-		if reassigner, ok := d.(dialect.Reassigner); ok {
-			return asInvalid(reassigner.CheckOwner(r.Owner, account))
+		if d.Traits().Reassigns {
+			return asInvalid(d.CheckOwner(r.Owner, account))
 		}
 	}
-	return lease.Errorf(lease.Invalid, "reassign_owned_to: only PostgreSQL can give objects another owner: leave it out")
+
+	products := reg.productsWith(func(t dialect.Traits) bool { return t.Reassigns })
+	return lease.Errorf(lease.Invalid, "reassign_owned_to: only %s can give objects another owner: leave it out", products)
 }
 
 // checkIssue returns an error if the role must not create logins at a connection.
 func (r *role) checkIssue(name string, c *connection) error {
-	if v, ok := c.dialect().(dialect.Validator); ok {
-		if err := v.CheckIssue(c.settings(), r.Creation); err != nil {
-			return lease.Errorf(lease.Invalid, "role %q %s", name, err)
-		}
+	if err := c.dialect().CheckIssue(c.settings(), r.Creation); err != nil {
+		return lease.Errorf(lease.Invalid, "role %q %s", name, err)
 	}
 	return nil
 }
 
 // unsafeRoles returns a warning for each role of a connection that checkIssue refuses.
 func (c *connection) unsafeRoles(store backend.Store, name string) (warnings []string) {
-	if _, ok := c.dialect().(dialect.Validator); !ok {
-		return nil
-	}
-
 	// Errors of the store are ignored, since a role that cannot be read issues nothing.
 	names, _ := roles.Names(store)
 	for _, role := range names {
@@ -113,20 +95,4 @@ func (c *connection) unsafeRoles(store backend.Store, name string) (warnings []s
 		}
 	}
 	return warnings
-}
-
-// checkAccount returns an error if a static role must not have an account at the connection.
-func (c *connection) checkAccount(username string) error {
-	if v, ok := c.dialect().(dialect.Validator); ok {
-		return asInvalid(v.CheckAccount(c.settings(), username))
-	}
-	return nil
-}
-
-// checkNewAccounts checks the accounts of a static role that is new at the connection.
-func (c *connection) checkNewAccounts(usernames []string) (advice []string, err error) {
-	if v, ok := c.dialect().(dialect.Validator); ok {
-		advice, err = v.CheckNewAccounts(c.settings(), usernames)
-	}
-	return advice, asInvalid(err)
 }

@@ -19,7 +19,7 @@ const (
 	ConnectTimeout = 10 * time.Second
 )
 
-// Connection has the settings with which a dialect reaches a server. A dialect may keep it, and changes it only in URLParser.Adopt.
+// Connection has the settings with which a dialect reaches a server. A dialect may keep it, and changes it only in Connections.Adopt.
 type Connection struct {
 	URL      string // the connection_url, with {{username}} and {{password}} in the place of the account
 	Username string
@@ -29,7 +29,7 @@ type Connection struct {
 	// force, so a Server tries the others if one is refused.
 	Passwords []string
 
-	Hashed bool // the engine puts verifiers into statements, instead of passwords (see Hasher)
+	Hashed bool // the engine puts verifiers into statements, instead of passwords (see Statements.Verifier)
 	// Conceals makes the dialect replace a password in a statement by the hash that the server would store, so that no log has it.
 	Conceals bool
 	// FallBack, if it is set, allows the password itself at a server that refuses its hash, and is called once that has worked. Otherwise
@@ -45,7 +45,7 @@ type Connection struct {
 	IdleTime         time.Duration // the time after which an unused connection is closed
 	MaxLifetime      time.Duration // how long one connection to the server may be used; 0: unlimited
 
-	Options   Options  // the values of the options of all dialects, of which each reads its own (see Configurable)
+	Options   Options  // the values of the options of all dialects, of which each reads its own (see Connections.Options)
 	Announced []string // the addresses that Nodes.Announced last returned
 
 	// LoggedIn tells the engine that a password has worked. A Server that reports ErrorClass.WrongPassword calls it for each new connection
@@ -76,3 +76,15 @@ func CheckText(name, text string) error {
 	}
 	return nil
 }
+
+// Borrowed is something that a connection takes from the node that it runs on.
+type Borrowed struct {
+	What, Which, Instead string // the texts for the fields of the same names in backend.NodeUse
+	// Completes means that it can supply the server, the account or the database, which the URL then does not show.
+	Completes bool
+	// Harmless means that a tenant needs no grant for it, since the URL could name any other value.
+	Harmless bool
+}
+
+// DefaultCertificate is the Borrowed.What of the client certificate that Connection.NoDefaultCertificate withholds.
+const DefaultCertificate = "the nodes' default client certificate"

@@ -13,6 +13,7 @@ type ErrorClass struct {
 	Reason string // describes the error without the server's words; "" if only the code does
 	Remedy string // what an operator can do, also without the server's words; may be ""
 	Fault  string // what is wrong with a statement that gets this error, such as "has a syntax error"; may be ""
+	Hint   string // what to check if a connection could not be opened, where only the driver can tell; may be ""
 
 	Permanent     bool // a quick retry does not help: permissions, syntax and other things that an operator must fix
 	Login         bool // the account or its password was refused

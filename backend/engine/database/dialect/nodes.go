@@ -7,8 +7,12 @@ import (
 )
 
 // Distributed is a Dialect whose servers consist of nodes that do not replicate their users, and may forget them at a restart. Its
-// Server must implement Nodes, and its accounts must have ManyPasswords.
+// accounts must have ManyPasswords.
 type Distributed interface {
+	Dialect
+
+	// Open returns the nodes of c. It does not connect yet.
+	Open(dialer dial.Dialer, c *Connection) (Nodes, error)
 	// KeepsNodes reports whether c still leads to the nodes to which it led before, although its address may differ.
 	KeepsNodes(before, c *Connection) bool
 	// SavesUsers reports whether the nodes of c save their users after each change.
@@ -22,6 +26,8 @@ type Distributed interface {
 // repairs what differs. That also undoes calls for leases that arrive late, and SetPasswords keeps its own late calls from doing harm. So
 // the nodes need no locks. The errors of Nodes and Listing may leave out nodes that are marked as gone.
 type Nodes interface {
+	Server
+
 	// Hash returns a password in the form of User.Hash. Leases store it.
 	Hash(password string) string
 	// CheckUser returns an error for the operator if the user of an active lease harms the nodes.
@@ -66,6 +72,13 @@ type Listing interface {
 	Repair(ctx context.Context, goal *Goal, allowed func() error, wanted func(*User) bool) error
 	// Save saves the users of those nodes of the listing that have unsaved changes.
 	Save(ctx context.Context) error
+
+	// MayHaveReverted reports whether some node has shown a sign, since it was last put right, that it has returned to a former password of
+	// the connection's own account, as after a restart. It calls no node.
+	MayHaveReverted() bool
+	// RestoreAccount makes current the only password of the account at those of these nodes that refuse it and accept one of former. A
+	// node with a password that is neither stays as it is. leads is as in Nodes.SetPasswords.
+	RestoreAccount(ctx context.Context, current string, former []string, leads func() error) error
 }
 
 // Goal is the users that the nodes should have. It is derived from the leases as they were after the nodes had been listed.

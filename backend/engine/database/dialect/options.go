@@ -6,12 +6,6 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 )
 
-// Configurable is a Dialect whose connections have fields of their own. The engine reads, stores and shows them.
-type Configurable interface {
-	// Options returns the fields. products names the databases that use them, for a warning, such as "Redis and Valkey".
-	Options() (options []Option, products string)
-}
-
 // Option is a field of a connection that belongs to one dialect. Its Kind is Text, Strings, Int or Bool. An option that is WriteOnly is a
 // secret, and must be a Text.
 type Option struct {

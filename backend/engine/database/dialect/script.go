@@ -36,3 +36,17 @@ var ErrNoCreation = errors.New("empty creation statements")
 
 // Blank reports whether statements have no text.
 func Blank(statements []string) bool { return strings.TrimSpace(strings.Join(statements, "")) == "" }
+
+// Role has the settings of a role or a static role that advice depends on.
+type Role struct {
+	Name    string
+	Account string             // the name of the connection's account; "" if the connection does not exist yet
+	Owner   string             // the field reassign_owned_to
+	Scripts map[Purpose]Script // the statements, as the dialect that gives the advice has parsed them
+}
+
+// Advice is a warning of a connection's check.
+type Advice struct {
+	Text  string
+	Roles []string // the names of the roles that it is about; none if it is about the server
+}

@@ -17,7 +17,14 @@ type Server interface {
 	// Check returns what keeps the connection's account from creating, disabling and dropping logins and from ending their sessions, each
 	// with its remedy. It changes no user, but a Server that implements Nodes may make the nodes save theirs.
 	Check(ctx context.Context) (problems []string, err error)
-	// Close closes all connections. It is called when no call is in progress, except perhaps Replicated.CloseIdle.
+	// CheckUsers is like Check for existing users, at a server where the right to manage a user depends on that user. Other servers return
+	// nothing, and need not call users, which is costly. The account must be able to change the users in both lists, and to revoke the
+	// rights of those in logins. Users that do not exist are skipped.
+	CheckUsers(ctx context.Context, users func() (logins, accounts []string)) (problems []string, err error)
+	// ServerAdvice returns a warning, with its remedy, for each setting that can do harm without keeping the account from its work, also
+	// with an error. roles are those that issue logins at the connection. It changes nothing.
+	ServerAdvice(ctx context.Context, roles []Role) ([]Advice, error)
+	// Close closes all connections. It is called when no call is in progress, except perhaps SQLServer.CloseIdle.
 	Close()
 }
 
@@ -50,12 +57,15 @@ type Accounts interface {
 	EndSessions(ctx context.Context, username string) error
 	// Accepts tries a credential with a new connection. If the server refuses the password, the error is of the class Login.
 	Accepts(ctx context.Context, login Credential) error
+	// AccountAdvice returns a warning if the default statements of a static role may leave an old password of this account valid. It
+	// returns "" if there is none, and after an error.
+	AccountAdvice(ctx context.Context, username string) string
 }
 
 // Login describes the login of a lease for one call.
 type Login struct {
 	Name     string
-	Secret   string    // for Create: the password, or its verifier (see Hasher)
+	Secret   string    // for Create: the password, or its verifier (see Statements.Verifier)
 	Until    time.Time // when the login expires: the end of the lease, to which backend.ExpirySlack may be added
 	Script   Script    // the role's statements for this call; may be nil
 	Rollback Script    // for Create: the role's rollback statements
@@ -63,7 +73,7 @@ type Login struct {
 	// for a Server that implements Nodes.
 	Living bool
 
-	Owner  string // for Drop: the role that gets what the login owns (see Reassigner); "" if reassign_owned_to is not set
+	Owner  string // for Drop: the role that gets what the login owns (see Traits.Reassigns); "" if reassign_owned_to is not set
 	Orphan bool   // for Drop: the login belongs to no lease
 	Faulty error  // for Drop: why the role's statements cannot be used; the login must be disabled all the same
 

@@ -38,21 +38,13 @@ func (d TLSDemand) Covers(host string) bool {
 	return d == TLSEverywhere || (d == TLSBeyondLoopback && !dial.IsLoopback(host))
 }
 
-// TLSVerifier is a Dialect that meets a TLSDemand.
-type TLSVerifier interface {
-	// VerifiesTLS reports whether c uses verified TLS, and no less with any server beyond loopback. It is false if c is invalid.
-	VerifiesTLS(c *Connection) bool
-	// TLSRemedy says how to name the CA, and how to decline, in fields that Terraform's provider has.
-	TLSRemedy() string
-}
-
 // TLSServer is one way in which a driver may reach a server.
 type TLSServer struct {
 	Host   string
 	Config *tls.Config // nil if TLS is not required
 }
 
-// AreVerified computes TLSVerifier.VerifiesTLS from all the ways of a connection.
+// AreVerified computes Connections.VerifiesTLS from all the ways of a connection.
 func AreVerified(servers []TLSServer) (verified bool) {
 	for _, server := range servers {
 		switch {

@@ -5,16 +5,6 @@ import (
 	"strings"
 )
 
-// URLParser is a Dialect that reads connection_url. For others, the account is that of the fields username and password.
-type URLParser interface {
-	// Adopt checks the URL of c, and moves an account in it to Username and Password. The error never contains the URL.
-	Adopt(c *Connection) error
-	// MayNameAccount reports whether a URL has a form that can name an account. If not, User may return a default of the driver.
-	MayNameAccount(url string) bool
-	// User returns the name with which the account logs in. It may be "" if the URL is invalid.
-	User(c *Connection) string
-}
-
 // These stand for {{username}} and {{password}} while a driver parses a URL. The engine puts the placeholders back in errors.
 const (
 	UserToken     = "leasehold_username"

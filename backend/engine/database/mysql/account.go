@@ -82,7 +82,7 @@ func (a *accountSession) readAccount(ctx context.Context) error {
 	return nil
 }
 
-// LacksToManageUsers implements dialect.UserManager.
+// LacksToManageUsers implements dialect.Session.
 func (a *accountSession) LacksToManageUsers(ctx context.Context) (string, error) {
 	granted, err := ownGrants(ctx, a.conn)
 	if err != nil || granted.managesLogins() {

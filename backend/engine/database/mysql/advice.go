@@ -12,9 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lazy"
 )
 
-var _ dialect.ServerAdviser = (*server)(nil)
-
-// RoleAdvice implements dialect.RoleAdviser.
+// RoleAdvice implements dialect.Statements.
 func (Dialect) RoleAdvice(role dialect.Role) []string {
 	advice := sqldb.PasswordAdvice(role)
 
@@ -26,7 +24,7 @@ func (Dialect) RoleAdvice(role dialect.Role) []string {
 	return advice
 }
 
-// ServerAdvice implements dialect.ServerAdviser.
+// ServerAdvice implements dialect.Server.
 func (s *server) ServerAdvice(ctx context.Context, roles []dialect.Role) (advice []dialect.Advice, err error) {
 	c, err := sqldb.Take(ctx, s.db, Dialect{})
 	if err != nil {

@@ -6,8 +6,6 @@ import (
 	"github.com/leasehold/leasehold/internal/lazy"
 )
 
-var _ dialect.StatementChecker = Dialect{}
-
 // passwordPlugins is the pattern of the plugins that take a password or its hash. For others, such as PAM or LDAP, the text in that place
 // is a name.
 const passwordPlugins = `(mysql_native_password|mysql_old_password|caching_sha2_password|sha256_password|ed25519|parsec)`
@@ -16,7 +14,7 @@ const passwordPlugins = `(mysql_native_password|mysql_old_password|caching_sha2_
 var passwordClause = lazy.Regexp(`(?i)(\bIDENTIFIED\s+BY|\b` + passwordPlugins + "['\"`]?" + `\s+(BY|AS|USING)|` +
 	`\bSET\s+PASSWORD\s+FOR\s[^=;]+=)\s*((OLD_)?PASSWORD\s*\(?\s*)?`)
 
-// CheckStatements implements dialect.StatementChecker. A role may write to a table, since the triggers of MySQL run as their definer.
+// CheckStatements implements dialect.Statements. A role may write to a table, since the triggers of MySQL run as their definer.
 func (Dialect) CheckStatements(role dialect.Role) error {
 	return sqldb.CheckNoFixedPassword(role, passwordClause())
 }

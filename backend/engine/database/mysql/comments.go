@@ -2,7 +2,7 @@ package mysql
 
 import "github.com/leasehold/leasehold/backend/engine/database/statement"
 
-// CheckComments implements dialect.CommentChecker.
+// CheckComments implements dialect.Statements.
 func (Dialect) CheckComments(text string) error {
 	return statement.CheckComments(statement.MySQL, text)
 }

@@ -10,16 +10,14 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
-var _ dialect.Replicated = (*server)(nil)
-
-// RunID implements dialect.Replicated.
+// RunID implements dialect.SQLServer.
 func (s *server) RunID(ctx context.Context) (id string, err error) {
 	const query = "SELECT IF(" + readOnlyCondition + ", SPACE(0), " + serverRun + ")"
 	err = s.db.QueryRowContext(ctx, query).Scan(&id)
 	return id, err
 }
 
-// LoginStates implements dialect.Replicated.
+// LoginStates implements dialect.SQLServer.
 func (s *server) LoginStates(ctx context.Context, mark, after string, limit int) (logins []dialect.LoginState, err error) {
 	names, err := s.Names(ctx, mark, after, limit)
 	if len(names) == 0 {
@@ -137,5 +135,5 @@ func expiredUsers(ctx context.Context, c *sql.Conn, names []string) ([]string, e
 	return queryColumn(ctx, c, query)
 }
 
-// CloseIdle implements dialect.Replicated.
+// CloseIdle implements dialect.SQLServer.
 func (s *server) CloseIdle() { sqldb.CloseIdle(s.conn, s.db, s.replicas) }

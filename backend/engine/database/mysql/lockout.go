@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
-// LockOut implements dialect.Disabler. Like Drop, it also ends the sessions of logins that it could not lock, as during a backup.
+// LockOut implements dialect.SQLServer. Like Drop, it also ends the sessions of logins that it could not lock, as during a backup.
 func (s *server) LockOut(ctx context.Context, names []string) (int, error) {
 	locked, lockErr := s.lockAll(ctx, names)
 

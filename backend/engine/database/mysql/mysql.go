@@ -27,14 +27,7 @@ const syntax = statement.MySQL
 // Dialect is the dialect of MySQL and MariaDB.
 type Dialect struct{}
 
-var (
-	_ dialect.URLParser       = Dialect{}
-	_ dialect.PasswordChecker = Dialect{}
-	_ dialect.Retainer        = Dialect{}
-	_ dialect.RoleAdviser     = Dialect{}
-	_ dialect.AccountAdviser  = (*server)(nil)
-	_ dialect.Disabler        = (*server)(nil)
-)
+var _ dialect.SQL = Dialect{}
 
 // Traits implements dialect.Dialect. It has MySQL's limit for names; MariaDB allows longer ones.
 func (Dialect) Traits() dialect.Traits {
@@ -46,12 +39,12 @@ func (Dialect) Traits() dialect.Traits {
 	}
 }
 
-// Parse implements dialect.Dialect.
+// Parse implements dialect.Statements.
 func (Dialect) Parse(p dialect.Purpose, texts []string) (dialect.Script, error) {
 	return sqldb.Parse(syntax, p, texts)
 }
 
-// CheckAlphabet implements dialect.PasswordChecker.
+// CheckAlphabet implements dialect.Statements.
 func (Dialect) CheckAlphabet(_ *dialect.Connection, alphabet string, scripts []dialect.Script) error {
 	if strings.Contains(alphabet, `\`) {
 		return fmt.Errorf("%w: remove that character", statement.ErrBackslash)
@@ -59,12 +52,12 @@ func (Dialect) CheckAlphabet(_ *dialect.Connection, alphabet string, scripts []d
 	return sqldb.CheckAlphabet(alphabet, scripts)
 }
 
-// CheckPassword implements dialect.PasswordChecker.
+// CheckPassword implements dialect.Statements.
 func (Dialect) CheckPassword(password string, scripts []dialect.Script) error {
 	return sqldb.CheckPassword(password, scripts)
 }
 
-// User implements dialect.URLParser.
+// User implements dialect.Connections.
 func (d Dialect) User(c *dialect.Connection) string {
 	config, err := d.config(c)
 	if err != nil {
@@ -73,7 +66,7 @@ func (d Dialect) User(c *dialect.Connection) string {
 	return config.User
 }
 
-// Address implements dialect.Dialect.
+// Address implements dialect.Connections.
 func (d Dialect) Address(c *dialect.Connection) string {
 	config, err := d.config(c)
 	if err != nil {
@@ -121,8 +114,8 @@ func (d Dialect) dialConfig(dialer dial.Dialer, c *dialect.Connection) (*gomysql
 	return config, nil
 }
 
-// Open implements dialect.Dialect.
-func (d Dialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.Server, error) {
+// Open implements dialect.SQL.
+func (d Dialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.SQLServer, error) {
 	config, err := d.dialConfig(dialer, c)
 	if err != nil {
 		return nil, fmt.Errorf("connection_url: %w", err)
@@ -186,7 +179,7 @@ func (s *server) instanceOf(r *sqldb.Replica) *instance {
 // Ping implements dialect.Server.
 func (s *server) Ping(ctx context.Context) error { return s.db.PingContext(ctx) }
 
-// StayAtReplicas implements dialect.ReplicaVisitor.
+// StayAtReplicas implements dialect.SQLServer.
 func (s *server) StayAtReplicas(ctx context.Context) {
 	ping := func(ctx context.Context, r *sqldb.Replica) error { return r.DB.PingContext(ctx) }
 	s.replicas.Stay(ctx, Dialect{}, ping)

@@ -54,7 +54,7 @@ func retainsPasswords(version string) bool {
 // retainClause matches rotation_statements that keep the old password on purpose.
 var retainClause = lazy.Regexp(`(?i)\bRETAIN\s+CURRENT\s+PASSWORD\b`)
 
-// Retains implements dialect.Retainer.
+// Retains implements dialect.Statements.
 func (Dialect) Retains(statements []string) bool {
 	return slices.ContainsFunc(statements, retainClause().MatchString)
 }

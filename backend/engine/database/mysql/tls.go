@@ -10,8 +10,6 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
-var _ dialect.TLSVerifier = Dialect{}
-
 // secure puts the connection's own TLS settings, if it has any, in the place of those in the URL. Without them, it applies the
 // connection's demand.
 func secure(c *dialect.Connection, config *gomysql.Config) error {
@@ -58,7 +56,7 @@ func hostOf(config *gomysql.Config) string {
 
 func isSocket(config *gomysql.Config) bool { return !strings.HasPrefix(config.Net, "tcp") }
 
-// VerifiesTLS implements dialect.TLSVerifier.
+// VerifiesTLS implements dialect.Connections.
 func (d Dialect) VerifiesTLS(c *dialect.Connection) bool {
 	config, err := d.config(c)
 	if err != nil {
@@ -83,7 +81,7 @@ func (d Dialect) VerifiesTLS(c *dialect.Connection) bool {
 	return dialect.AreVerified(servers)
 }
 
-// TLSRemedy implements dialect.TLSVerifier.
+// TLSRemedy implements dialect.Connections.
 func (Dialect) TLSRemedy() string {
 	return "send the server's CA as tls_ca, or decline with tls=skip-verify (not verified) or tls=false in connection_url"
 }

@@ -19,7 +19,7 @@ var errURL = errors.New("cannot be read: " + urlForm)
 // accountAndAddress matches the end of an account, and the start of the address that follows it.
 var accountAndAddress = lazy.Regexp(`@(tcp[46]?|unix)\(`)
 
-// Adopt implements dialect.URLParser.
+// Adopt implements dialect.Connections.
 func (d Dialect) Adopt(c *dialect.Connection) error {
 	if err := checkURLForm(c.URL); err != nil {
 		return err
@@ -135,7 +135,7 @@ func checkOptions(url string) error {
 // MayNameAccount is always true: the driver has no default user.
 func (Dialect) MayNameAccount(string) bool { return true }
 
-// TakesFromNode implements dialect.NodeUser. A server can log a session on a Unix socket in by the node's user, without a password.
+// TakesFromNode implements dialect.Connections. A server can log a session on a Unix socket in by the node's user, without a password.
 func (d Dialect) TakesFromNode(c *dialect.Connection) []dialect.Borrowed {
 	config, err := d.config(c)
 	if err != nil || !isSocket(config) {

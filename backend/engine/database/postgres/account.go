@@ -112,7 +112,7 @@ func (a *accountSession) Identify(ctx context.Context) (dialect.Identity, error)
 	}, nil
 }
 
-// LacksToManageUsers implements dialect.UserManager. A role that the account can take counts too, since statements may do that.
+// LacksToManageUsers implements dialect.Session. A role that the account can take counts too, since statements may do that.
 func (a *accountSession) LacksToManageUsers(ctx context.Context) (string, error) {
 	results, err := query(ctx, a.conn, "SELECT EXISTS (SELECT FROM pg_catalog.pg_roles WHERE (rolcreaterole OR rolsuper) AND "+
 		"pg_catalog.pg_has_role(session_user, oid, 'MEMBER'))")

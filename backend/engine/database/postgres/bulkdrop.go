@@ -38,7 +38,7 @@ func unusedQuery(names []string) string {
 		" AND NOT EXISTS (SELECT FROM pg_shdepend WHERE refclassid = 'pg_authid'::regclass AND refobjid = u.oid)"
 }
 
-// DropUnused implements dialect.BulkDropper.
+// DropUnused implements dialect.SQLServer.
 func (s *server) DropUnused(ctx context.Context, names []string) (dropped int, err error) {
 	names, err = s.findUnused(ctx, names)
 	if err != nil || len(names) == 0 {

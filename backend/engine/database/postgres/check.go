@@ -101,8 +101,9 @@ func rolesNamed(names []string) string {
 	return " FROM pg_roles u WHERE rolname IN (" + strings.Join(quoted, ", ") + ")"
 }
 
-// CheckUsers implements dialect.UserChecker.
-func (s *server) CheckUsers(ctx context.Context, logins, accounts []string) (problems []string, err error) {
+// CheckUsers implements dialect.Server.
+func (s *server) CheckUsers(ctx context.Context, users func() (logins, accounts []string)) (problems []string, err error) {
+	logins, accounts := users()
 	if len(logins)+len(accounts) == 0 {
 		return nil, nil
 	}

@@ -13,8 +13,6 @@ import (
 // This file refuses a role for its statements. It goes by patterns in their text, which also find what is within a DO block. What a
 // function does cannot be seen.
 
-var _ dialect.StatementChecker = Dialect{}
-
 var (
 	// passwordClause matches a statement about a role up to its password. The password in the options of a user mapping is another
 	// server's, and follows a parenthesis.
@@ -28,7 +26,7 @@ var (
 	mysqlAccount = lazy.Regexp("(?i)\\bIDENTIFIED\\s+(BY|WITH|VIA)\\b|\\}\\}['\"`]?@['\"`]")
 )
 
-// CheckStatements implements dialect.StatementChecker.
+// CheckStatements implements dialect.Statements.
 func (Dialect) CheckStatements(role dialect.Role) error {
 	// A role for MySQL may be written before its connection, and may write to tables.
 	if role.Account == "" && mysqlAccount().MatchString(sqldb.Code(role, dialect.ForCreation)) {

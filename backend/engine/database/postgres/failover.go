@@ -12,9 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
-var _ dialect.Replicated = (*server)(nil)
-
-// RunID implements dialect.Replicated. The ID is the time at which the server started. It stays the same when the server recovers from the
+// RunID implements dialect.SQLServer. The ID is the time at which the server started. It stays the same when the server recovers from the
 // crash of one process, which loses nothing that was written to the WAL.
 func (s *server) RunID(ctx context.Context) (id string, err error) {
 	err = s.session(ctx, func(conn *pgconn.PgConn) error {
@@ -25,7 +23,7 @@ func (s *server) RunID(ctx context.Context) (id string, err error) {
 	return id, err
 }
 
-// LoginStates implements dialect.Replicated.
+// LoginStates implements dialect.SQLServer.
 func (s *server) LoginStates(ctx context.Context, mark, after string, limit int) (logins []dialect.LoginState, err error) {
 	const columns = "rolname, CASE WHEN isfinite(rolvaliduntil) THEN extract(epoch FROM rolvaliduntil)::bigint END, " +
 		"rolvaliduntil <= pg_catalog.now(), rolcanlogin, " +
@@ -78,5 +76,5 @@ func connectedQuery(names []string) string {
 	return "SELECT rolname" + rolesNamed(names) + " AND " + hasSession
 }
 
-// CloseIdle implements dialect.Replicated.
+// CloseIdle implements dialect.SQLServer.
 func (s *server) CloseIdle() { sqldb.CloseIdle(s.conn, s.db, s.replicas) }

@@ -19,7 +19,7 @@ const (
 	maxLockWaits = 200
 )
 
-// LockOut implements dialect.Disabler. Like Drop, it also ends the sessions of logins that it could not disable.
+// LockOut implements dialect.SQLServer. Like Drop, it also ends the sessions of logins that it could not disable.
 func (s *server) LockOut(ctx context.Context, names []string) (int, error) {
 	open, disabled, err := s.findLogins(ctx, names)
 	if err != nil || len(open)+len(disabled) == 0 {

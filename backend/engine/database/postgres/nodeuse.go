@@ -26,8 +26,8 @@ import (
 // fileOptions are the options for which the driver reads a file. service names an entry of servicefile.
 var fileOptions = []string{"sslrootcert", "sslcert", "sslkey", "passfile", "servicefile", "service"}
 
-// NodeFiles returns the files that the driver reads unless a URL names others. They need not exist, and some paths may be "".
-func NodeFiles() (files []string) {
+// NodeFiles implements dialect.Connections.
+func (Dialect) NodeFiles() (files []string) {
 	for _, variable := range []string{"PGPASSFILE", "PGSERVICEFILE", "PGSSLCERT", "PGSSLKEY", "PGSSLROOTCERT"} {
 		files = append(files, os.Getenv(variable))
 	}
@@ -44,7 +44,7 @@ func NodeFiles() (files []string) {
 // maxOptionFile is the largest file that one of the fileOptions may name, in bytes. The driver reads such files whole.
 const maxOptionFile = 4 << 20
 
-// TakesFromNode implements dialect.NodeUser. The node's CA files, and PGPASSWORD, which is never sent, do not count.
+// TakesFromNode implements dialect.Connections. The node's CA files, and PGPASSWORD, which is never sent, do not count.
 func (d Dialect) TakesFromNode(c *dialect.Connection) (taken []dialect.Borrowed) {
 	// These errors are ignored, because config refuses such a URL, so it is never used.
 	text, _ := sqldb.WithTokens(resolveURL(c))

@@ -42,7 +42,7 @@ const mayStay = ", so what a user creates can keep it from being dropped. Give a
 	`that users need, and add: GRANT app_owner TO "{{name}}"; ALTER ROLE "{{name}}" SET ROLE app_owner. ` +
 	"Users that exist already keep what they own"
 
-// RoleAdvice implements dialect.RoleAdviser.
+// RoleAdvice implements dialect.Statements.
 func (Dialect) RoleAdvice(role dialect.Role) (advice []string) {
 	if text := adviceOnObjects(role); text != "" {
 		advice = append(advice, text)

@@ -27,7 +27,7 @@ import (
 //
 // Whoever it is must then pass the guards (guards.go).
 
-// CheckOwner implements dialect.Reassigner. It refuses an invalid name, and the connection's account.
+// CheckOwner implements dialect.Statements. It refuses an invalid name, and the connection's account.
 func (Dialect) CheckOwner(owner, account string) error {
 	switch {
 	case len(owner) > maxName || field.CleanText(owner) != owner:

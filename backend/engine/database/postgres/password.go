@@ -23,7 +23,7 @@ const (
 	scramSalt       = 16   // bytes
 )
 
-// Verifier implements dialect.Hasher. It returns what PostgreSQL stores for a password with SCRAM-SHA-256 (RFC 5803). SASLprep must not
+// Verifier implements dialect.Statements. It returns what PostgreSQL stores for a password with SCRAM-SHA-256 (RFC 5803). SASLprep must not
 // change the password (see survivesSASLprep).
 func (Dialect) Verifier(random io.Reader, password string) (string, error) {
 	salt := make([]byte, scramSalt)
@@ -52,7 +52,7 @@ func saltedVerifier(password string, salt []byte, iterations int) (string, error
 	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", iterations, b64(salt), b64(stored[:]), b64(mac("Server Key"))), nil
 }
 
-// CheckAlphabet implements dialect.PasswordChecker.
+// CheckAlphabet implements dialect.Statements.
 func (Dialect) CheckAlphabet(c *dialect.Connection, alphabet string, scripts []dialect.Script) error {
 	// Statements get only the verifier, so what matters is that all clients derive it from the same text.
 	if c.Hashed {
@@ -80,7 +80,7 @@ func (Dialect) CheckAlphabet(c *dialect.Connection, alphabet string, scripts []d
 // looksHashed matches a password that PostgreSQL would take for a hash, and store as it is.
 var looksHashed = lazy.Regexp(`^(md5[0-9a-f]{32}$|SCRAM-SHA-256\$)`)
 
-// CheckPassword implements dialect.PasswordChecker.
+// CheckPassword implements dialect.Statements.
 func (Dialect) CheckPassword(password string, scripts []dialect.Script) error {
 	if looksHashed().MatchString(password) {
 		return errors.New("PostgreSQL would mistake it for a password hash")

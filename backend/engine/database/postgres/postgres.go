@@ -40,24 +40,14 @@ const maxMessage = 4 * sqldb.MaxResponse
 // Dialect is the dialect of PostgreSQL.
 type Dialect struct{}
 
-var (
-	_ dialect.URLParser       = Dialect{}
-	_ dialect.PasswordChecker = Dialect{}
-	_ dialect.NodeUser        = Dialect{}
-	_ dialect.Hasher          = Dialect{}
-	_ dialect.UserChecker     = (*server)(nil)
-	_ dialect.Disabler        = (*server)(nil)
-	_ dialect.BulkDropper     = (*server)(nil)
-	_ dialect.Reassigner      = Dialect{}
-	_ dialect.RoleAdviser     = Dialect{}
-)
+var _ dialect.SQL = Dialect{}
 
 // Traits implements dialect.Dialect.
 func (Dialect) Traits() dialect.Traits {
-	return dialect.Traits{MaxLoginName: maxName, MaxAccountName: maxName, Passwords: dialect.OnePassword}
+	return dialect.Traits{MaxLoginName: maxName, MaxAccountName: maxName, Passwords: dialect.OnePassword, TakesVerifiers: true, Reassigns: true}
 }
 
-// Parse implements dialect.Dialect.
+// Parse implements dialect.Statements.
 func (Dialect) Parse(p dialect.Purpose, texts []string) (dialect.Script, error) {
 	return sqldb.Parse(syntax, p, texts)
 }
@@ -67,6 +57,11 @@ func (Dialect) Classify(err error) dialect.ErrorClass {
 	class := classify(err)
 	if errors.Is(err, errStandby) {
 		class.Reason = errStandby.Error()
+	}
+
+	// The driver's error for another kind of server is recognized by its text.
+	if err != nil && strings.Contains(err.Error(), "received unexpected message") {
+		class.Hint = "this is not a PostgreSQL server: check the port in connection_url, and plugin_name"
 	}
 	return class
 }
@@ -136,7 +131,7 @@ var faults = map[string]string{
 // locks, actions of operators, and internal errors of the server.
 var temporaryClasses = []string{"08", "25", "40", "53", "55", "57", "58", "XX"}
 
-// User implements dialect.URLParser.
+// User implements dialect.Connections.
 func (d Dialect) User(c *dialect.Connection) string {
 	config, err := d.config(c)
 	if err != nil {
@@ -145,7 +140,7 @@ func (d Dialect) User(c *dialect.Connection) string {
 	return config.User
 }
 
-// Address implements dialect.Dialect.
+// Address implements dialect.Connections.
 func (d Dialect) Address(c *dialect.Connection) string {
 	config, err := d.config(c)
 	if err != nil {
@@ -231,8 +226,8 @@ func (d Dialect) dialConfig(dialer dial.Dialer, c *dialect.Connection) (*pgx.Con
 	return config, nil
 }
 
-// Open implements dialect.Dialect.
-func (d Dialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.Server, error) {
+// Open implements dialect.SQL.
+func (d Dialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.SQLServer, error) {
 	config, err := d.dialConfig(dialer, c)
 	if err != nil {
 		return nil, fmt.Errorf("connection_url: %w", err)
@@ -287,6 +282,9 @@ type server struct {
 
 // Ping implements dialect.Server.
 func (s *server) Ping(ctx context.Context) error { return s.db.PingContext(ctx) }
+
+// DropsInBulk implements dialect.SQLServer.
+func (*server) DropsInBulk() bool { return true }
 
 // Close implements dialect.Server.
 func (s *server) Close() {

@@ -58,10 +58,10 @@ func configAt(c *dialect.Connection, config *pgx.ConnConfig, host string, port u
 	return out
 }
 
-// IsReadOnlyInRecovery implements dialect.ReadOnlyInRecovery. That holds for a standby, and for a recovery to a point in time.
-func (*server) IsReadOnlyInRecovery() {}
+// IsReadOnlyInRecovery implements dialect.SQLServer. That holds for a standby, and for a recovery to a point in time.
+func (*server) IsReadOnlyInRecovery() bool { return true }
 
-// StayAtReplicas implements dialect.ReplicaVisitor.
+// StayAtReplicas implements dialect.SQLServer.
 func (s *server) StayAtReplicas(ctx context.Context) {
 	s.replicas.Stay(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) error {
 		return (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {

@@ -16,9 +16,7 @@ import (
 
 // This file warns of what a server does, or allows, that Leasehold cannot prevent.
 
-var _ dialect.ServerAdviser = (*server)(nil)
-
-// ServerAdvice implements dialect.ServerAdviser.
+// ServerAdvice implements dialect.Server.
 func (s *server) ServerAdvice(ctx context.Context, roles []dialect.Role) (advice []dialect.Advice, err error) {
 	steps := []func(*adviser, context.Context) error{
 		(*adviser).checkPgpool, (*adviser).checkEncryption, (*adviser).checkSlots, (*adviser).checkStandbys,

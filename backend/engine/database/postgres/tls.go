@@ -10,8 +10,6 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
-var _ dialect.TLSVerifier = Dialect{}
-
 // secure gives the connection's TLS settings priority over those of the URL: with a CA, a certificate or a server name, TLS is required and
 // the server's name is checked. Without them, it applies the connection's demand.
 func (Dialect) secure(c *dialect.Connection, config *pgx.ConnConfig) error {
@@ -94,7 +92,7 @@ func isSocket(way *pgconn.FallbackConfig) bool {
 	return network == "unix"
 }
 
-// VerifiesTLS implements dialect.TLSVerifier.
+// VerifiesTLS implements dialect.Connections.
 func (d Dialect) VerifiesTLS(c *dialect.Connection) bool {
 	config, err := d.config(c)
 	if err != nil {
@@ -114,7 +112,7 @@ func (d Dialect) VerifiesTLS(c *dialect.Connection) bool {
 	return dialect.AreVerified(servers)
 }
 
-// TLSRemedy implements dialect.TLSVerifier.
+// TLSRemedy implements dialect.Connections.
 func (Dialect) TLSRemedy() string {
 	return "send the server's CA as tls_ca, or decline with sslmode=require (not verified) or sslmode=disable in connection_url"
 }

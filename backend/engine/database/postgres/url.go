@@ -66,7 +66,7 @@ func splitsPassword(text string) bool {
 	return mayHavePassword && strings.Contains(namedOption().ReplaceAllString(rest[end:], ""), "@")
 }
 
-// Adopt implements dialect.URLParser.
+// Adopt implements dialect.Connections.
 func (d Dialect) Adopt(c *dialect.Connection) error {
 	m := sqldb.URLScheme().FindStringSubmatch(c.URL)
 	switch {
@@ -182,7 +182,7 @@ func urlError(err error) error {
 // namesUser matches the account in a connection string of the form "host=db user=app".
 var namesUser = lazy.Regexp(`(^|\s)user\s*=`)
 
-// MayNameAccount implements dialect.URLParser. It is false for a connection string without a user, for which the driver takes that of the
+// MayNameAccount implements dialect.Connections. It is false for a connection string without a user, for which the driver takes that of the
 // process.
 func (Dialect) MayNameAccount(text string) bool {
 	return strings.Contains(text, "://") || namesUser().MatchString(text)

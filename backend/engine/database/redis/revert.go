@@ -11,14 +11,12 @@ import (
 // A node that has not saved a rotation of the account has a former password again once it reads its file. This file sets the current one
 // again. Passwords are tried only after a sign of that (users.accountInDoubt), so a round usually sends nothing for it.
 
-var _ dialect.Revertible = (*listing)(nil)
-
-// MayHaveReverted implements dialect.Revertible.
+// MayHaveReverted implements dialect.Listing.
 func (l *listing) MayHaveReverted() bool {
 	return slices.ContainsFunc(l.nodes, func(n listedNode) bool { return n.users.accountInDoubt.Load() })
 }
 
-// RestoreAccount implements dialect.Revertible.
+// RestoreAccount implements dialect.Listing.
 func (l *listing) RestoreAccount(ctx context.Context, current string, former []string, leads func() error) error {
 	f := newFence(leads)
 	errs := each(l.nodes, func(_ int, n listedNode) error {

@@ -64,7 +64,7 @@ func insteadOfHost(o dialect.Option) dialect.Option {
 	return o
 }
 
-// Options implements dialect.Configurable.
+// Options implements dialect.Connections.
 func (Dialect) Options() ([]dialect.Option, string) { return options, "Redis and Valkey" }
 
 // settings has a connection with the values of its options, as they were written.

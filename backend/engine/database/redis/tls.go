@@ -11,8 +11,6 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
-var _ dialect.TLSVerifier = Dialect{}
-
 // tlsConfig returns the configuration for TLS with the nodes of a deployment, or nil if that is off. It refuses certificates without TLS:
 // the password would be sent unencrypted although the connection looks protected.
 func (s *settings) tlsConfig(deployment *Config) (*tls.Config, error) {
@@ -61,13 +59,13 @@ func (c *Config) reachesHostOf(demand dialect.TLSDemand) bool {
 	return slices.ContainsFunc(c.Addrs, isCovered) || (c.Topology != Listed && slices.ContainsFunc(c.Networks, hasCovered))
 }
 
-// VerifiesTLS implements dialect.TLSVerifier.
+// VerifiesTLS implements dialect.Connections.
 func (Dialect) VerifiesTLS(c *dialect.Connection) bool {
 	config, err := settingsOf(c).config()
 	return err == nil && config.TLS != nil && !config.TLS.InsecureSkipVerify
 }
 
-// TLSRemedy implements dialect.TLSVerifier.
+// TLSRemedy implements dialect.Connections.
 func (Dialect) TLSRemedy() string {
 	return "send the server's CA as ca_cert, or decline with tls=false (in Terraform: insecure_tls = true, without tls)"
 }

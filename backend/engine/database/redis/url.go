@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
-// Adopt implements dialect.URLParser. The URL is optional.
+// Adopt implements dialect.Connections. The URL is optional.
 func (Dialect) Adopt(c *dialect.Connection) error {
 	if c.URL == "" {
 		return nil
@@ -28,10 +28,10 @@ func (Dialect) Adopt(c *dialect.Connection) error {
 	return nil
 }
 
-// MayNameAccount implements dialect.URLParser. It is always true, since User never falls back to a default.
+// MayNameAccount implements dialect.Connections. It is always true, since User never falls back to a default.
 func (Dialect) MayNameAccount(string) bool { return true }
 
-// User implements dialect.URLParser.
+// User implements dialect.Connections.
 func (Dialect) User(c *dialect.Connection) string { return c.Username }
 
 // splitURL returns a URL without its account, and the account as it is written there. The error does not contain the URL.

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
-// CheckConnection implements dialect.Validator.
+// CheckConnection implements dialect.Connections.
 func (Dialect) CheckConnection(c *dialect.Connection) error {
 	s := settingsOf(c)
 	config, err := s.config()
@@ -41,7 +41,7 @@ func (Dialect) CheckConnection(c *dialect.Connection) error {
 	return nil
 }
 
-// CheckRole implements dialect.Validator. It refuses a role without rules, and warns of harmful ones.
+// CheckRole implements dialect.Statements. It refuses a role without rules, and warns of harmful ones.
 func (Dialect) CheckRole(creation []string) (advice []string, err error) {
 	// Statements that are no rules may be SQL for a connection that does not exist yet.
 	rules, err := ParseRules(creation)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Limits of a lock-out, which disables many logins at once (see dialect.Disabler). Its waits are short because the next batch waits too,
+// Limits of a lock-out, which disables many logins at once (see dialect.SQLServer). Its waits are short because the next batch waits too,
 // and a drop follows for each login.
 const (
 	// LockOutSize is the maximum number of logins that one transaction or statement changes.

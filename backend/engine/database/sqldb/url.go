@@ -42,7 +42,7 @@ func FillUsername(text, name string) string {
 }
 
 // LoginName returns the name with which another account logs in: username, with whatever the URL adds to {{username}}, such as @server.
-func LoginName(d dialect.URLParser, c *dialect.Connection, username string) string {
+func LoginName(d dialect.Connections, c *dialect.Connection, username string) string {
 	other := *c
 	other.Username = username
 

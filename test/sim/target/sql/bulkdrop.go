@@ -4,16 +4,16 @@ import (
 	"context"
 	"strings"
 
-	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/test/sim/target"
 )
-
-var _ dialect.BulkDropper = (*postgresServer)(nil)
 
 // IsBulkDrop reports whether a call drops many logins.
 func IsBulkDrop(c target.Call) bool { return strings.HasPrefix(c.What, string(opBulkDrop)) }
 
-// DropUnused implements dialect.BulkDropper.
+// DropsInBulk implements dialect.SQLServer.
+func (*postgresServer) DropsInBulk() bool { return true }
+
+// DropUnused implements dialect.SQLServer.
 func (s *postgresServer) DropUnused(ctx context.Context, names []string) (int, error) {
 	dropped, err := s.call(ctx, request{Op: opBulkDrop, Names: names, Wait: briefWait})
 	return len(dropped.Names), err

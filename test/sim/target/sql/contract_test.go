@@ -66,7 +66,7 @@ func lockOut(t *testing.T, s *subject) {
 		s.wantLogin(each.Name, each.Secret, true)
 	}
 	for range 2 {
-		if n, err := srv.(dialect.Disabler).LockOut(t.Context(), []string{s.mark + "absent", l.Name}); n != 1 {
+		if n, err := srv.LockOut(t.Context(), []string{s.mark + "absent", l.Name}); n != 1 {
 			t.Errorf("%d logins are disabled, want 1; error: %v", n, err)
 		}
 	}
@@ -79,7 +79,7 @@ func lockOut(t *testing.T, s *subject) {
 
 func bulkDrop(t *testing.T, s *subject) {
 	srv, due, enabled, other := s.open(), s.login("a"), s.login("b"), s.login("ab")
-	dropper, ok := srv.(dialect.BulkDropper)
+	ok := srv.DropsInBulk()
 	if ok != s.postgres {
 		t.Fatalf("the server drops in bulk: %v, want %v", ok, s.postgres)
 	}
@@ -90,11 +90,11 @@ func bulkDrop(t *testing.T, s *subject) {
 	for _, each := range []*dialect.Login{due, enabled, other} {
 		s.create(srv, each)
 	}
-	_, err := dropper.LockOut(t.Context(), []string{due.Name, other.Name})
+	_, err := srv.LockOut(t.Context(), []string{due.Name, other.Name})
 	must(t, err)
 
 	for _, want := range []int{1, 0} {
-		if n, err := dropper.DropUnused(t.Context(), []string{s.mark + "absent", due.Name, enabled.Name}); n != want || err != nil {
+		if n, err := srv.DropUnused(t.Context(), []string{s.mark + "absent", due.Name, enabled.Name}); n != want || err != nil {
 			t.Errorf("got %d, %v, want %d logins dropped", n, err, want)
 		}
 	}

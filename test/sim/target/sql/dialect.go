@@ -15,8 +15,6 @@ import (
 // modelDialect reaches the models of one flavour. Its connection_url is host:port.
 type modelDialect struct{ flavour Flavour }
 
-var _ dialect.Retainer = modelDialect{}
-
 // Traits implements dialect.Dialect.
 func (d modelDialect) Traits() dialect.Traits {
 	if d.flavour == Postgres {
@@ -25,7 +23,7 @@ func (d modelDialect) Traits() dialect.Traits {
 	return dialect.Traits{MaxLoginName: 32, Passwords: dialect.TwoPasswords, LocksAccounts: true, HidesHostRules: true}
 }
 
-// Address implements dialect.Dialect.
+// Address implements dialect.Connections.
 func (modelDialect) Address(c *dialect.Connection) string {
 	if _, _, ok := dialect.SplitAddress(c.URL); !ok {
 		return ""
@@ -41,8 +39,8 @@ func (d modelDialect) Classify(err error) dialect.ErrorClass {
 	return dialect.ErrorClass{}
 }
 
-// Open implements dialect.Dialect.
-func (d modelDialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.Server, error) {
+// Open implements dialect.SQL.
+func (d modelDialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.SQLServer, error) {
 	// Each address gets a pool, with a connector for each password that may be in force.
 	life, end := context.WithCancel(context.Background())
 	open := func(addr string) *sql.DB {
@@ -94,8 +92,6 @@ type pool struct {
 	connector connector          // for logins outside the pool; it has no password
 	end       context.CancelFunc // ends the cancellations of abandoned requests that are still running
 }
-
-var _ dialect.Replicated = (*pool)(nil)
 
 // use runs fn on a connection of the pool. If fn closes the connection, it is not used again.
 func (p *pool) use(ctx context.Context, fn func(*conn) error) error {

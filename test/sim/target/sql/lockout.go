@@ -5,16 +5,13 @@ import (
 	"context"
 	"strings"
 
-	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/test/sim/target"
 )
-
-var _ dialect.Disabler = (*pool)(nil)
 
 // IsLockOut reports whether a call disables many logins.
 func IsLockOut(c target.Call) bool { return strings.HasPrefix(c.What, string(opLockOut)) }
 
-// LockOut implements dialect.Disabler. It takes no lock for a name.
+// LockOut implements dialect.SQLServer. It takes no lock for a name.
 func (p *pool) LockOut(ctx context.Context, names []string) (int, error) {
 	disabled, err := p.call(ctx, request{Op: opLockOut, Names: names, Wait: briefWait})
 	if err != nil && !fromServer(err) {

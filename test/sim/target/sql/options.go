@@ -24,8 +24,8 @@ func (f Flavour) String() string { return [...]string{Postgres: "postgres", MySQ
 func (f Flavour) Plugin() string { return "simulated-" + f.String() + "-plugin" }
 
 // Dialects returns the value of database.Options.Dialects with which an engine reaches all models.
-func Dialects() map[string]dialect.Dialect {
-	return map[string]dialect.Dialect{Postgres.Plugin(): modelDialect{Postgres}, MySQL.Plugin(): modelDialect{MySQL}}
+func Dialects() map[string]dialect.SQL {
+	return map[string]dialect.SQL{Postgres.Plugin(): modelDialect{Postgres}, MySQL.Plugin(): modelDialect{MySQL}}
 }
 
 const (

@@ -23,8 +23,8 @@ type postgresServer struct {
 	tries int // how often a transaction may try to begin: each idle connection may have failed
 }
 
-// IsReadOnlyInRecovery implements dialect.ReadOnlyInRecovery.
-func (*postgresServer) IsReadOnlyInRecovery() {}
+// IsReadOnlyInRecovery implements dialect.SQLServer.
+func (*postgresServer) IsReadOnlyInRecovery() bool { return true }
 
 // postgresLock returns the request for a lock, with the default limits.
 func postgresLock(name string) request {

@@ -5,7 +5,6 @@ import (
 	"net"
 	"strings"
 
-	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 	"github.com/leasehold/leasehold/test/sim/target"
 )
@@ -16,8 +15,6 @@ const (
 	atReplica = " at the replica"
 )
 
-var _ dialect.ReplicaVisitor = (*pool)(nil)
-
 // IsAtReplica reports whether a call went to Model.ReplicaAddr.
 func IsAtReplica(c target.Call) bool { return strings.HasSuffix(c.What, atReplica) }
 
@@ -25,7 +22,7 @@ func IsAtReplica(c target.Call) bool { return strings.HasSuffix(c.What, atReplic
 // server's faults, and has no sessions of applications.
 func (m *Model) ReplicaAddr() string { return net.JoinHostPort(m.options.Name, replicaPort) }
 
-// StayAtReplicas implements dialect.ReplicaVisitor.
+// StayAtReplicas implements dialect.SQLServer.
 func (p *pool) StayAtReplicas(ctx context.Context) {
 	ping := func(ctx context.Context, r *sqldb.Replica) error { return r.DB.PingContext(ctx) }
 	p.replicas.Stay(ctx, modelDialect{p.connector.flavour}, ping)

@@ -40,7 +40,7 @@ type step struct {
 // script is the model's dialect.Script, with one statement in each element. A placeholder is a whole word.
 type script []string
 
-// Parse implements dialect.Dialect.
+// Parse implements dialect.Statements.
 func (modelDialect) Parse(p dialect.Purpose, texts []string) (dialect.Script, error) {
 	s := split(texts)
 	switch {
@@ -57,7 +57,7 @@ func (modelDialect) Parse(p dialect.Purpose, texts []string) (dialect.Script, er
 	return s, nil
 }
 
-// Retains implements dialect.Retainer.
+// Retains implements dialect.Statements.
 func (d modelDialect) Retains(statements []string) bool {
 	return d.flavour == MySQL && slices.ContainsFunc(toSteps(split(statements)), func(s step) bool { return s.Verb == verbRetain })
 }

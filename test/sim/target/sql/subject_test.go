@@ -13,7 +13,7 @@ import (
 // subject is a dialect with its server, real or modelled.
 type subject struct {
 	t       *testing.T
-	dialect dialect.Dialect
+	dialect dialect.SQL
 	dialer  dial.Dialer
 	url     string
 
@@ -59,9 +59,9 @@ func (s *subject) connection(passwords ...string) *dialect.Connection {
 	}
 }
 
-func (s *subject) open() dialect.Server { return s.openWith(sql.InitialPassword) }
+func (s *subject) open() dialect.SQLServer { return s.openWith(sql.InitialPassword) }
 
-func (s *subject) openWith(passwords ...string) dialect.Server {
+func (s *subject) openWith(passwords ...string) dialect.SQLServer {
 	s.t.Helper()
 	srv, err := s.dialect.Open(s.dialer, s.connection(passwords...))
 	must(s.t, err)
@@ -92,7 +92,7 @@ func (s *subject) login(suffix string) *dialect.Login {
 	return &dialect.Login{Name: s.mark + suffix, Secret: "secret", Until: time.Now().Add(time.Hour), Script: script}
 }
 
-func (s *subject) create(srv dialect.Server, l *dialect.Login) {
+func (s *subject) create(srv dialect.SQLServer, l *dialect.Login) {
 	s.t.Helper()
 	_, err := srv.Create(s.t.Context(), l)
 	must(s.t, err)
