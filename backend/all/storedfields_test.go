@@ -3,6 +3,7 @@
 package all_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"go/ast"
@@ -39,9 +40,30 @@ var newFields = map[string]uint32{
 	"tokenparams Params role_created": feature.RoleCreation,
 	"engine/aws root sts_region":      feature.STSRegions,
 
-	"engine/database connection tls_demand":        feature.DemandedTLS,
-	"engine/database connection insists_on_hashes": feature.HashedPasswords,
-	"engine/database connection sends_plain":       feature.HashedPasswords,
+	"engine/database/core Connection tls_demand":        feature.DemandedTLS,
+	"engine/database/core Connection insists_on_hashes": feature.HashedPasswords,
+	"engine/database/core Connection sends_plain":       feature.HashedPasswords,
+}
+
+// movedTypes has the present package and name of each type that had another one in the last release.
+var movedTypes = map[string]string{
+	"engine/database asSent":           "engine/database/core asSent",
+	"engine/database connection":       "engine/database/core Connection",
+	"engine/database rotatedPasswords": "engine/database/core rotatedPasswords",
+
+	"engine/database leaseData":  "engine/database/dynamic LeaseData",
+	"engine/database repairable": "engine/database/dynamic Repairable",
+	"engine/database role":       "engine/database/dynamic Role",
+
+	"engine/database endedLogin":     "engine/database/sqlusers endedLogin",
+	"engine/database loginCounts":    "engine/database/sqlusers loginCounts",
+	"engine/database releasedRecord": "engine/database/sqlusers releasedRecord",
+	"engine/database serverRecord":   "engine/database/sqlusers serverRecord",
+
+	"engine/database former":     "engine/database/static former",
+	"engine/database overlapEnd": "engine/database/static overlapEnd",
+	"engine/database pending":    "engine/database/static pending",
+	"engine/database staticRole": "engine/database/static staticRole",
 }
 
 func TestT30_EveryNewStoredFieldHasItsLevel(t *testing.T) {
@@ -201,5 +223,10 @@ func readStoredRecord(t *testing.T) (level uint32, fields []string) {
 	if _, err := fmt.Sscanf(lines[0], "level %d", &level); err != nil {
 		t.Fatalf("%s: %v", storedRecord, err)
 	}
-	return level, lines[1:]
+
+	for _, line := range lines[1:] {
+		at := strings.LastIndexByte(line, ' ')
+		fields = append(fields, cmp.Or(movedTypes[line[:at]], line[:at])+line[at:])
+	}
+	return level, fields
 }

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	engine "github.com/leasehold/leasehold/backend/engine/database"
+	"github.com/leasehold/leasehold/backend/engine/database/core"
 	"github.com/leasehold/leasehold/internal/suggest"
 	"github.com/leasehold/leasehold/test/harness"
 )
@@ -109,7 +109,7 @@ func (r *restore) workUntilAccident() {
 	// A replay loses one rotation of the connection's password. A dump is older than all passwords that Leasehold keeps.
 	rotations := 1
 	if r.markPoint == nil {
-		rotations = engine.MaxCandidates + 1
+		rotations = core.MaxCandidates + 1
 	}
 	r.shell(strings.Repeat("leasehold write -f "+r.name+"/rotate-root/main\n", rotations))
 	r.server.Exec(r.t, "DROP TABLE items")

@@ -347,6 +347,34 @@ func TestTablesStandAlone(t *testing.T) {
 	}
 }
 
+// TestDatabasePartsImportOnlyThoseBelow keeps the products of the database engine apart, and lets them reach a kind of database only
+// through the contract. allowedImports cannot say that, since an entry for backend covers all packages below it.
+func TestDatabasePartsImportOnlyThoseBelow(t *testing.T) {
+	const engine = module + "backend/engine/database"
+	below := map[string][]string{
+		"":            {"/dialect", "/builtin", "/core", "/dynamic", "/static", "/sqlusers", "/redisusers", "/rotateroot"},
+		"/sqlusers":   {"/dialect", "/core", "/dynamic", "/static"},
+		"/rotateroot": {"/dialect", "/core", "/dynamic", "/static"},
+		"/redisusers": {"/dialect", "/core", "/dynamic"},
+		"/dynamic":    {"/dialect", "/core"},
+		"/static":     {"/dialect", "/core"},
+		"/core":       {"/dialect", "/sqldb"},
+	}
+
+	for _, p := range packages(t) {
+		part, inEngine := strings.CutPrefix(p.ImportPath, engine)
+		allowed, isPart := below[part]
+		if !inEngine || !isPart {
+			continue
+		}
+		for _, imp := range p.Imports {
+			if dep, ok := strings.CutPrefix(imp, engine); ok && !slices.Contains(allowed, dep) {
+				t.Errorf("%s imports %s, want only %q of the engine", p.ImportPath, imp, allowed)
+			}
+		}
+	}
+}
+
 // restricted lists the packages that may import a library outside the module, or a part of the standard library that would make a
 // pure package impure.
 var restricted = []struct {
@@ -370,7 +398,7 @@ var restricted = []struct {
 	{"golang.org/x/crypto", []string{"backend/auth/userpass", "cmd/leasehold"}},
 	{"github.com/KimMachineGun/automemlimit", []string{"cmd/leasehold"}},
 	{"github.com/go-jose/go-jose", []string{"backend/auth/jwt", "backend/auth/kubernetes"}},
-	{"github.com/ryanuber/go-glob", []string{"backend/auth/jwt", "backend/engine/database", "lessor/tokens", "cmd/leasehold/importer"}},
+	{"github.com/ryanuber/go-glob", []string{"backend/auth/jwt", "backend/engine/database/core", "lessor/tokens", "cmd/leasehold/importer"}},
 	{"github.com/hbollon/go-edlib", []string{"internal/spelling"}},
 	{"github.com/dustin/go-humanize", []string{"server/config", "cmd/leasehold/cli/kit"}},
 	{"github.com/robfig/cron", []string{"backend/rotation"}},

@@ -10,7 +10,9 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/backendtest"
+	"github.com/leasehold/leasehold/backend/engine/database/core"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/dynamic"
 	"github.com/leasehold/leasehold/backend/stored"
 )
 
@@ -99,14 +101,14 @@ func TestTheProvidersDefaultCAIsNotStoredAsOne(t *testing.T) {
 	}
 
 	// The stored option would be taken for a certificate.
-	c, _ := connections.Get(m.Store, "main")
+	c, _ := core.Connections.Get(m.Store, "main")
 	if c.Options["ca"] != nil {
 		t.Errorf("it is stored as %s", c.Options["ca"])
 	}
 
 	// A release before 0.8.0 may have stored a real certificate, and left what was sent before.
 	c.Options["ca"] = json.RawMessage(`"real"`)
-	if err := connections.Put(t.Context(), m.Store, "main", c); err != nil {
+	if err := core.Connections.Put(t.Context(), m.Store, "main", c); err != nil {
 		t.Fatal(err)
 	}
 	if got := readDetails(t, m)["ca_cert"]; got != "real" {
@@ -136,7 +138,7 @@ type countingStore struct {
 }
 
 func (s *countingStore) GetVersioned(key string) ([]byte, backend.Version, error) {
-	if strings.HasPrefix(key, connections.Prefix) {
+	if strings.HasPrefix(key, core.Connections.Prefix) {
 		s.reads++
 	}
 	return s.Store.GetVersioned(key)
@@ -147,9 +149,9 @@ func TestOffersReadAConnectionOnce(t *testing.T) {
 	m.RootWrites("config/main", connectionTo(tenantURL, map[string]any{"allowed_roles": "a*"}))
 	store := &countingStore{Store: m.Store}
 
-	describe := offerRoles(store)
+	describe := dynamic.OfferRoles(store)
 	for name, want := range map[string]bool{"a1": true, "a2": true, "b": false} {
-		if err := roles.Put(t.Context(), store, name, &role{Connection: "main"}); err != nil {
+		if err := dynamic.Roles.Put(t.Context(), store, name, &dynamic.Role{Connection: "main"}); err != nil {
 			t.Fatal(err)
 		}
 		if _, usable, err := describe(name); usable != want || err != nil {

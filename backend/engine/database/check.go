@@ -2,57 +2,55 @@ package database
 
 import (
 	"context"
-	"errors"
-	"slices"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/core"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/dynamic"
+	"github.com/leasehold/leasehold/backend/engine/database/static"
+	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/lazy"
 )
+
+// checkFields are the fields of the response of check/<name>.
+var checkFields = field.NewTable(
+	field.Field{Name: "ready", Kind: field.Bool, Help: "Whether the account has all required rights; " +
+		"the warnings list any that are missing."},
+).Named("DatabaseCheck")
 
 // checkConnection serves check/<name>: it reports what the connection's account lacks, and which roles cannot work with the connection.
 func (b *Backend) checkConnection(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
-	// A missing connection is the caller's mistake here, while usable would report it as an internal error.
-	if _, _, err := b.dialects.loadConnection(req.Store, name); err != nil {
-		return nil, missingIsInvalid(err)
+	// A missing connection is the caller's mistake here, while Usable would report it as an internal error.
+	if _, _, err := b.dialects.LoadConnection(req.Store, name); err != nil {
+		return nil, core.MissingIsInvalid(err)
 	}
-	c, d, err := b.dialects.usable(req.Store, name)
+	c, d, err := b.dialects.Usable(req.Store, name)
 	if err != nil {
 		return nil, err
 	}
 
-	err = c.ping(ctx, b.dialer)
-	reportCheck(ctx, req, name, d, err)
+	err = c.Ping(ctx, b.pools.Dialer)
+	core.ReportCheck(ctx, req, name, d, err)
 	if err != nil {
-		return nil, c.verifyError(req, err, false)
+		return nil, c.VerifyError(req, err, false)
 	}
 
 	// The sessions of the pool may keep the privileges with which they began, so the result would not hold for them.
-	b.pools.drop(poolKey{req.Mount.ID, name})
+	b.pools.Drop(core.PoolKey{Mount: req.Mount.ID, Name: name})
 
-	problems := append(c.examine(ctx, b.dialer, req, name), c.unsafeRoles(req.Store, name)...)
-	advice := append(c.checkAdvice(ctx, b.dialer, req, name), c.adviceOnAllowedRoles(req.Store, name)...)
+	problems := append(examine(ctx, c, b.pools.Dialer, req, name), dynamic.UnsafeRoles(c, req.Store, name)...)
+	advice := append(checkAdvice(ctx, c, b.pools.Dialer, req, name), dynamic.AdviceOnAllowedRoles(c, req.Store, name)...)
 	return &backend.Response{Data: map[string]any{"ready": len(problems) == 0}, Warnings: problems, Advice: advice}, nil
-}
-
-// reportCheck records in the mount's status whether the stored settings of a connection have worked. err is the driver's error, of which
-// only the cause is recorded, without the server's message.
-func reportCheck(ctx context.Context, req *backend.Request, name string, d dialect.Dialect, err error) {
-	if err != nil {
-		err = errors.New(backend.Scrub(dialect.Cause(d, err), nil))
-	}
-	req.ReportCheck(ctx, connections.Prefix+name, err)
 }
 
 // examine returns a warning for each problem that the dialect finds, such as a right that the connection's account lacks, or a server that
 // is read-only. It opens new sessions, which have the current rights.
-func (c *connection) examine(ctx context.Context, dialer dial.Dialer, req *backend.Request, name string) (problems []string) {
-	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
+func examine(ctx context.Context, c *core.Connection, dialer dial.Dialer, req *backend.Request, name string) (problems []string) {
+	ctx, cancel := context.WithTimeout(ctx, core.VerifyTimeout)
 	defer cancel()
 
-	d := c.dialect()
-	srv, err := c.open(dialer)
+	d := c.Dialect()
+	srv, err := c.Open(dialer)
 	if err == nil {
 		defer srv.Close()
 		problems, err = srv.Check(ctx)
@@ -75,33 +73,8 @@ func (c *connection) examine(ctx context.Context, dialer dial.Dialer, req *backe
 	return problems
 }
 
-// callsFunction matches a statement that calls a function or a procedure.
-var callsFunction = lazy.Regexp(`(?i)\b(SELECT|CALL|PERFORM)\s+[\w."]+\s*\(`)
-
-// usersOf returns the users of a connection for Server.CheckUsers: logins, whose rights the connection's account must be able to revoke,
-// and accounts, which it must only be able to change. It leaves out unreadable leases, and stops at the first unreadable static role.
+// usersOf returns the users of a connection for dialect.Server.CheckUsers.
 func usersOf(req *backend.Request, connection string) (logins, accounts []string) {
-	if req.Objects != nil {
-		for name, internal := range req.Objects {
-			switch k, err := decodeLeaseData(internal); {
-			case err != nil || k.Connection != connection:
-			// A function may revoke rights that the account itself cannot, so such a login gets only the check of an account.
-			case slices.ContainsFunc(decoded(k.Revocation), callsFunction().MatchString):
-				accounts = append(accounts, name)
-
-			default:
-				logins = append(logins, name)
-			}
-		}
-	}
-
-	statics, _ := staticRolesByConnection(req.Store)
-
-	// A static role with its own statements may change the password through a function, so it is left out.
-	for _, r := range statics[connection] {
-		if len(r.Statements) == 0 {
-			accounts = append(accounts, r.Usernames...)
-		}
-	}
-	return logins, accounts
+	logins, accounts = dynamic.UsersAt(req, connection)
+	return logins, append(accounts, static.AccountsAt(req.Store, connection)...)
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/backendtest"
+	"github.com/leasehold/leasehold/backend/engine/database/core"
+	"github.com/leasehold/leasehold/backend/engine/database/dynamic"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -15,8 +17,8 @@ import (
 func TestConnectionsThatLeasesNeedAreKept(t *testing.T) {
 	store := backendtest.NewStore()
 	for name, value := range map[string]string{
-		connections.Prefix + "main": `{}`, connections.Prefix + "spare": `{}`,
-		roles.Prefix + "app": `{"connection":"main"}`, roles.Prefix + "report": `{"connection":"spare"}`,
+		core.Connections.Prefix + "main": `{}`, core.Connections.Prefix + "spare": `{}`,
+		dynamic.Roles.Prefix + "app": `{"connection":"main"}`, dynamic.Roles.Prefix + "report": `{"connection":"spare"}`,
 	} {
 		if err := store.Put(t.Context(), name, []byte(value)); err != nil {
 			t.Fatal(err)
@@ -109,7 +111,7 @@ func TestS13_AConnectionStaysWithItsServerWhileLeasesNeedIt(t *testing.T) {
 
 			_, err := write(urls[2])
 			wantRefusal(t, err, `"main"`, "3 leases", "force=true")
-			if c, err := connections.Get(store, "main"); err != nil || c.URL != urls[1] {
+			if c, err := core.Connections.Get(store, "main"); err != nil || c.URL != urls[1] {
 				t.Errorf("after the refusal: got %v, %v; want the URL %s", c, err, urls[1])
 			}
 
@@ -190,7 +192,7 @@ func TestConnectionsThatRolesHaveLeftAreKept(t *testing.T) {
 func TestLeasesOfADeletedRoleNeedOnlyItsConnection(t *testing.T) {
 	store, live := backendtest.NewStore(), map[string]int{"": 2, "app": 2}
 	for key, value := range map[string]string{
-		connections.Prefix + "used": `{}`, connections.Prefix + "unused": `{}`, roles.Prefix + "app": `{"connection":"used"}`,
+		core.Connections.Prefix + "used": `{}`, core.Connections.Prefix + "unused": `{}`, dynamic.Roles.Prefix + "app": `{"connection":"used"}`,
 	} {
 		if err := store.Put(t.Context(), key, []byte(value)); err != nil {
 			t.Fatal(err)

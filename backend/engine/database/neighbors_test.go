@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/engine/database"
+	"github.com/leasehold/leasehold/backend/engine/database/core"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/internal/testonly/testseed"
 )
@@ -99,7 +99,7 @@ func TestImpatientCallersDoNotHarmTheServer(t *testing.T) {
 	m.connect(m.srv.Addr, nil)
 	m.role("app", nil)
 
-	const bound = 3*database.DefaultMaxOpen + 1 // abandoned ones, those that were admitted meanwhile, those that wait, and the killer
+	const bound = 3*core.DefaultMaxOpen + 1 // abandoned ones, those that were admitted meanwhile, those that wait, and the killer
 	for round := range 80 {
 		endBackup := func() {}
 		if rng.IntN(4) == 0 {
@@ -146,7 +146,7 @@ func renewAndEndDuring(t *testing.T, lock []string) {
 	defer listing.Wait()
 	defer cancel()
 	inventory := &backend.InventoryRequest{Mount: m.request(backend.Read, "", nil).Mount, Store: m.store, Mark: mark}
-	listing.Go(func() { _ = m.engine.Inventory(ctx, inventory, func(backend.Item) error { return nil }) })
+	listing.Go(func() { _ = m.engine.Spec().Inventory(ctx, inventory, func(backend.Item) error { return nil }) })
 
 	for l, s := range sessions {
 		must(t, l.renew(ctx))
@@ -230,7 +230,7 @@ func TestSettingsOfAMySQLSessionDoNotMatter(t *testing.T) {
 
 	listed := false
 	inventory := &backend.InventoryRequest{Mount: l.intent.Request.Mount, Store: m.store, Mark: mark}
-	must(t, m.engine.Inventory(t.Context(), inventory, func(item backend.Item) error {
+	must(t, m.engine.Spec().Inventory(t.Context(), inventory, func(item backend.Item) error {
 		listed = listed || item.ExternalName == l.name
 		return nil
 	}))
@@ -258,7 +258,7 @@ func TestOnlyOperatorsStatementsGetTheSettingsOfAPostgresSession(t *testing.T) {
 		t.Errorf("got %q, want the operator's lock_timeout, and a commit that lasts", got)
 	}
 	inventory := &backend.InventoryRequest{Mount: l.intent.Request.Mount, Store: m.store, Mark: mark}
-	must(t, m.engine.Inventory(t.Context(), inventory, func(backend.Item) error { return nil }))
+	must(t, m.engine.Spec().Inventory(t.Context(), inventory, func(backend.Item) error { return nil }))
 	l.wantCleanDrop(t)
 }
 

@@ -280,7 +280,7 @@ func TestTheCollationOfAMySQLSessionDoesNotMatter(t *testing.T) {
 			m.role("app", nil)
 			m.wantWholeLife(t)
 			inventory := &backend.InventoryRequest{Mount: m.request(backend.Read, "", nil).Mount, Store: m.store, Mark: mark}
-			must(t, m.engine.Inventory(t.Context(), inventory, func(backend.Item) error { return nil }))
+			must(t, m.engine.Spec().Inventory(t.Context(), inventory, func(backend.Item) error { return nil }))
 			if !dbtest.IsMySQL() {
 				s := newStatics(t, "mariadb")
 				s.write("config/main", s.connection(fields{"connection_url": s.srv.URL(s.proxy.Addr) + "?" + option}))

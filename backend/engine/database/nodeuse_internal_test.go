@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/backendtest"
+	"github.com/leasehold/leasehold/backend/engine/database/dynamic"
 	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/testonly/certtest"
@@ -278,7 +279,7 @@ func TestT33_TheNodesPortNeedsNoGrantAndIsNotShown(t *testing.T) {
 		t.Fatalf("the tenant is told %s", got)
 	}
 	m.WantUses()
-	if err := m.Store.Put(t.Context(), roles.Prefix+"app", []byte(`{"connection":"main"}`)); err != nil {
+	if err := m.Store.Put(t.Context(), dynamic.Roles.Prefix+"app", []byte(`{"connection":"main"}`)); err != nil {
 		t.Fatal(err)
 	}
 
@@ -332,7 +333,7 @@ func TestT33_AGrantedConnectionShowsNoValueOfTheNodes(t *testing.T) {
 		req := m.Request(op, "config/main", params)
 		req.Token = &lease.Token{Namespace: m.Mount.Namespace}
 		req.Live = func(string) int { return 1 }
-		if err := m.Store.Put(t.Context(), roles.Prefix+"app", []byte(`{"connection":"main"}`)); err != nil {
+		if err := m.Store.Put(t.Context(), dynamic.Roles.Prefix+"app", []byte(`{"connection":"main"}`)); err != nil {
 			t.Fatal(err)
 		}
 

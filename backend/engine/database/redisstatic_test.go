@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/backend/engine/database"
+	"github.com/leasehold/leasehold/backend/engine/database/core"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
@@ -184,7 +184,7 @@ func TestSessionsOfAFormerAccountThatARepairCannotEndAreReportedAndEndedLater(t 
 func TestAPasswordWrittenForRedisIsNotTriedAfterAChangeOfThePlugin(t *testing.T) {
 	s := newStatics(t, "redis")
 	s.write("config/main", fields{"persistence": "rewrite"})
-	for range database.MaxCandidates + 1 {
+	for range core.MaxCandidates + 1 {
 		s.write("rotate-root/main", nil)
 	}
 
@@ -194,5 +194,5 @@ func TestAPasswordWrittenForRedisIsNotTriedAfterAChangeOfThePlugin(t *testing.T)
 	s.write("config/main", fields{
 		"plugin_name": plugins["postgres"], "connection_url": srv.URL(srv.Addr), "username": s.a, "verify_connection": false,
 	})
-	wantPart(t, fmt.Sprint(s.engine.TryConnection(t.Context(), s.round().Store, "config/main")), "28P01")
+	wantPart(t, fmt.Sprint(s.engine.Spec().Accounts.TryConnection(t.Context(), s.round().Store, "config/main")), "28P01")
 }

@@ -256,7 +256,7 @@ func TestAnInventoryHasNoStaticAccounts(t *testing.T) {
 		s.create(s.pair())
 		round := s.round()
 		req := &backend.InventoryRequest{Mount: s.mount, Store: round.Store, Mark: backend.Mark(round.Cluster)}
-		must(t, s.engine.Inventory(t.Context(), req, func(item backend.Item) error {
+		must(t, s.engine.Spec().Inventory(t.Context(), req, func(item backend.Item) error {
 			if item.ExternalName == s.a || item.ExternalName == s.b {
 				t.Errorf("%s would count as an orphan", item.ExternalName)
 			}

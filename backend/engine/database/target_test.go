@@ -387,7 +387,7 @@ func TestInventory(t *testing.T) {
 		req := m.request(backend.Read, "creds/app", nil)
 		ask := &backend.InventoryRequest{Mount: req.Mount, Store: m.store, Mark: ours}
 		var items []backend.Item
-		must(t, m.engine.Inventory(t.Context(), ask, func(i backend.Item) error {
+		must(t, m.engine.Spec().Inventory(t.Context(), ask, func(i backend.Item) error {
 			items = append(items, i)
 			return nil
 		}))
@@ -410,7 +410,7 @@ func TestInventory(t *testing.T) {
 		}
 
 		stop := errors.New("enough")
-		if err := m.engine.Inventory(t.Context(), ask, func(backend.Item) error { return stop }); err != stop {
+		if err := m.engine.Spec().Inventory(t.Context(), ask, func(backend.Item) error { return stop }); err != stop {
 			t.Errorf("got %v, want the error that ended it", err)
 		}
 

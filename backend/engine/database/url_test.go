@@ -126,7 +126,7 @@ func TestPlainUsernames(t *testing.T) {
 
 			m.write("config/main", map[string]any{"plain_usernames": false})
 			listed := false
-			must(t, m.engine.Inventory(t.Context(), &backend.InventoryRequest{Mount: l.intent.Request.Mount, Store: m.store, Mark: mark},
+			must(t, m.engine.Spec().Inventory(t.Context(), &backend.InventoryRequest{Mount: l.intent.Request.Mount, Store: m.store, Mark: mark},
 				func(item backend.Item) error {
 					listed = listed || item.ExternalName == l.name
 					return nil

@@ -44,7 +44,13 @@ var _ dialect.SQL = Dialect{}
 
 // Traits implements dialect.Dialect.
 func (Dialect) Traits() dialect.Traits {
-	return dialect.Traits{MaxLoginName: maxName, MaxAccountName: maxName, Passwords: dialect.OnePassword, TakesVerifiers: true, Reassigns: true}
+	return dialect.Traits{
+		MaxLoginName:   maxName,
+		MaxAccountName: maxName,
+		Passwords:      dialect.OnePassword,
+		TakesVerifiers: true,
+		Reassigns:      true,
+	}
 }
 
 // Parse implements dialect.Statements.
