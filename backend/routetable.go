@@ -23,12 +23,10 @@ type Route struct {
 	// Statuses are the status codes of success, if they differ from the default: 200 with data or a warning, else 204.
 	Statuses []int
 
-	// TTLs is set for the write of a role. It names the fields, shown in seconds, that limit how long the role's leases live. The name of a
-	// maximum must contain "max_", and that of a period must end in "period".
-	TTLs  []string
-	Waits bool    // a call may wait for as long as its WaitParam says
-	Serve Handler // for a Query, a Change or an Open; nil: the engine has its own Handle
-	Help  string  // one line, for users
+	TTLs  TTLFields // set for the write of a role
+	Waits bool      // a call may wait for as long as its WaitParam says
+	Serve Handler   // for a Query, a Change or an Open; nil: the engine has its own Handle
+	Help  string    // one line, for users
 
 	// ChangesAccount marks a call that changes the engine's own account at the target. It is refused while another cluster may
 	// use that account.
@@ -45,6 +43,13 @@ type Route struct {
 	// Stores is set for the write of a role or configuration in an engine without Spec.Exists. It is the value's key in the store, without
 	// the name from the path. Writing a new value needs the capability create or update, and changing an existing one needs update.
 	Stores string
+}
+
+// TTLFields names the fields of a role, shown in seconds, that limit how long its leases live.
+type TTLFields struct {
+	Default string   // the TTL of a new lease; required
+	Max     []string // the limits of a lease's life, of which the lowest counts
+	Period  string   // the period of a token that has no such limit; "" if the role has none
 }
 
 // Handler serves a request of one route. name is the part of the path that matched the braces.

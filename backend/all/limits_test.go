@@ -46,7 +46,11 @@ func TestEveryRoleSaysWhetherItHasATTL(t *testing.T) {
 	var engines []string
 	for _, o := range list {
 		route, _, _ := o.engine.Find(backend.Write, o.path)
-		for _, ttl := range route.TTLs {
+		for _, ttl := range append([]string{route.TTLs.Default, route.TTLs.Period}, route.TTLs.Max...) {
+			if ttl == "" {
+				continue
+			}
+
 			p := o.prepare(t)
 			needs := o.needs[0]
 			if o.engine.Type == "aws" { // only credentials of STS have a TTL in their role

@@ -66,7 +66,7 @@ const defaultPolicy = "default"
 const prefix = "token_"
 
 // TTLs are the fields that limit how long tokens live.
-var TTLs = []string{"token_ttl", "token_max_ttl", "token_explicit_max_ttl", "token_period"}
+var TTLs = backend.TTLFields{Default: "token_ttl", Max: []string{"token_max_ttl", "token_explicit_max_ttl"}, Period: "token_period"}
 
 // Fields returns the fields that Read accepts. old lists the deprecated names that the method still accepts: "policies" for
 // token_policies, "ttl" for token_ttl, and so on.

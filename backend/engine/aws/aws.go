@@ -97,7 +97,7 @@ func (b *Backend) routes() []backend.Route {
 		{Path: "roles", Operation: backend.List, Input: field.Paging, Serve: roles.ServeList, Help: "Lists the roles: after, limit."},
 		{Path: "roles/{name}", Operation: backend.Read, Input: onlyName, Output: roleFields, Serve: readRole, Help: "Reads a role."},
 		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: writeRole, Stores: roles.Prefix,
-			TTLs: []string{"default_sts_ttl", "max_sts_ttl"},
+			TTLs: backend.TTLFields{Default: "default_sts_ttl", Max: []string{"max_sts_ttl"}},
 			Help: "Creates or changes a role: credential_type, policy_arns, policy_document, role_arns, iam_groups, " +
 				"iam_tags, default_sts_ttl, max_sts_ttl and others."},
 		{Path: "roles/{name}", Operation: backend.Delete, Input: onlyName, Serve: roles.ServeDelete,

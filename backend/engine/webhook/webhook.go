@@ -86,7 +86,7 @@ func routes() []backend.Route {
 		{Path: "roles/{name}", Operation: backend.Read, Input: onlyName, Output: roleFields, Serve: readRole, Connection: true,
 			Help: "Reads a role."},
 		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: writeRole, Stores: roles.Prefix, Connection: true,
-			TTLs: []string{"default_ttl", "max_ttl"},
+			TTLs: backend.TTLFields{Default: "default_ttl", Max: []string{"max_ttl"}},
 			Help: "Creates or changes a role: issue_url, renew_url, revoke_url, inventory_url, secret, default_ttl, max_ttl, " +
 				"renewable, params."},
 		{Path: "roles/{name}", Operation: backend.Delete, Input: onlyName, Serve: deleteRole,

@@ -46,7 +46,7 @@ func (ls *Logins) Routes() []backend.Route {
 		{Path: "roles", Operation: backend.List, Input: field.Paging, Serve: Roles.ServeList, Help: "Lists the roles: after, limit."},
 		{Path: "roles/{name}", Operation: backend.Read, Input: core.OnlyName, Output: roleFields, Serve: readRole, Help: "Reads a role."},
 		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: core.Named(ls.writeRole),
-			TTLs: []string{"default_ttl", "max_ttl"},
+			TTLs: backend.TTLFields{Default: "default_ttl", Max: []string{"max_ttl"}},
 			Help: "Creates or changes a role: db_name, creation_statements, revocation_statements, renew_statements, " +
 				"rollback_statements, default_ttl, max_ttl."},
 		{Path: "roles/{name}", Operation: backend.Delete, Input: core.OnlyName, Serve: deleteRole,
