@@ -67,7 +67,7 @@ func TestLockOutIsNotHeldUpByAnotherConnection(t *testing.T) {
 		m := mountBefore(t, "memory", nil)
 		m.engine = database.New(database.Options{Dialer: dialtest.New(t), Dialects: map[string]dialect.SQL{"memory": d}})
 		var logins []*login
-		for _, name := range []string{"hangs", "panics", "cannot", "works"} {
+		for _, name := range []string{"hangs", "panics", "does-nothing", "works"} {
 			m.write("config/"+name, map[string]any{
 				"plugin_name": "memory", "connection_url": name, "username": "admin", "password": "secret", "allowed_roles": "*",
 			})
@@ -128,4 +128,24 @@ func TestLockOutGoesOnOnceADropHasSucceeded(t *testing.T) {
 			t.Errorf("after the stall: got %d, %v, want 1", n, err)
 		}
 	})
+}
+
+// A Redis pool has no SQL server to give a batch to. The test contacts no server.
+func TestBatchesPassOverRedis(t *testing.T) {
+	m := mountBefore(t, "redis", nil)
+	m.write("config/main", map[string]any{
+		"plugin_name": "redis-database-plugin", "host": "127.0.0.1", "port": 1, "username": "admin", "password": "secret",
+		"allowed_roles": "*", "verify_connection": false,
+	})
+	m.role("app", map[string]any{"creation_statements": `["~*", "+@read"]`})
+	l, err := m.prepare("app")
+	must(t, err)
+
+	batch := []*backend.Destruction{l.destruction()}
+	if n, err := m.engine.LockOut(t.Context(), batch); n != 0 || err != nil || batch[0].Batchable {
+		t.Errorf("a lock-out: got %d, %v, batchable: %t, want nothing done", n, err, batch[0].Batchable)
+	}
+	if n, err := m.engine.DestroyBatch(t.Context(), batch); n != 0 || err != nil {
+		t.Errorf("a bulk drop: got %d, %v, want nothing done", n, err)
+	}
 }
