@@ -5,6 +5,7 @@ package postgres
 import (
 	"net"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -27,14 +28,25 @@ func TestAClientIsSeenFromTheBeginningOfItsLogin(t *testing.T) {
 		defer conn.Close(t.Context())
 
 		beginLogin(t, server)
-		results, err := query(t.Context(), conn, transactionsQuery, sessionsQuery)
-		if err != nil {
-			t.Fatal(err)
+
+		// Others may be logging in for a moment too, such as the new standby at its primary.
+		got := processesLoggingIn(t, conn)
+		for end := time.Now().Add(30 * time.Second); len(got) > 1 && time.Now().Before(end); got = processesLoggingIn(t, conn) {
+			time.Sleep(10 * time.Millisecond)
 		}
-		if got := loggingIn(results[0], results[1]); len(got) != 1 {
+		if len(got) != 1 {
 			t.Errorf("at the %s: got the processes %v, want that of the one client", name, got)
 		}
 	}
+}
+
+func processesLoggingIn(t *testing.T, conn *pgconn.PgConn) map[string]bool {
+	t.Helper()
+	results, err := query(t.Context(), conn, transactionsQuery, sessionsQuery)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return loggingIn(results[0], results[1])
 }
 
 // beginLogin connects to a server, and returns when that asks for the password.
