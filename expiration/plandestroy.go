@@ -5,8 +5,9 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Ending access is more urgent than cleaning up, so a batch that destroys uses nothing that a lock-out could have to wait for. Such batches
-// have a limit of their own, and take no part in the turns of lock-outs and attempts. A mount has one at a time.
+// Ending access is more urgent than cleaning up, so batches that destroy have a limit of their own, and take no part in the turns of
+// lock-outs and attempts. A mount has one at a time, which begins only while its endpoint can have a further call. If other calls then take
+// that room and hang, a lock-out waits for the batch as it would for an attempt.
 
 const (
 	// MaxDestroyingBatches limits the batches that destroy at the same time, without the reserve of InProgress.DestroyLimit.
