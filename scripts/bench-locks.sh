@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares Leasehold's locks with etcd's concurrency.Mutex: three nodes of each on this machine, which do the same work in turns.
-# It prints a table in Markdown for docs/internals/benchmarks.md.
+# It prints a table in Markdown, which docs/internals/benchmarks.md summarizes.
 #
 #   scripts/bench-locks.sh          about 12 minutes
 #   scripts/bench-locks.sh -short   about 3 minutes

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures what a loud team's worst load costs a quiet team, on three nodes in cgroups of 256 and of 512 MiB. It prints the details of
-# each scenario, and then tables in Markdown for docs/internals/benchmarks.md.
+# each scenario, and then tables in Markdown, which docs/internals/benchmarks.md summarizes.
 #
 #   scripts/bench-neighbours.sh [BUILD [SCENARIOS]]
 #

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the scenarios of test/renewals with package client and with Vault's LifetimeWatcher, and prints the table
-# of docs/internals/reliability.md. They run in virtual time, so the machine need not be quiet.
+# Runs the scenarios of test/renewals with package client and with Vault's LifetimeWatcher, and prints a table,
+# which docs/internals/reliability.md summarizes. They run in virtual time, so the machine need not be quiet.
 #
 #   scripts/renewals.sh [FIRST_SEED [SCENARIOS]]    tune the client only with seeds below the default, 1000000
 set -euo pipefail
