@@ -4,19 +4,19 @@ import (
 	"context"
 	"encoding/pem"
 	"io"
-	"log"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/testonly/simnet"
 )
 
 func clearEnv(t *testing.T) {
@@ -99,17 +99,19 @@ func TestNewRefuses(t *testing.T) {
 }
 
 // A client trusts the configured authorities only, and does not retry after a failed verification.
-func TestTLS(t *testing.T) {
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "{}") }))
-	server.Config.ErrorLog = log.New(io.Discard, "", 0) // refused handshakes are expected
-	var conns atomic.Int32
-	server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
-		if state == http.StateNew {
-			conns.Add(1)
-		}
-	}
+// The time is virtual, because the client opens a second connection if a handshake is slow.
+func TestTLS(t *testing.T) { synctest.Test(t, testTLS) }
+
+func testTLS(t *testing.T) {
+	network := simnet.New(1)
+	server := unstartedServer(t, network, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "{}") })
 	server.StartTLS()
-	defer server.Close()
+
+	var conns atomic.Int32
+	dialWith(t, func(ctx context.Context, _, address string) (net.Conn, error) {
+		conns.Add(1)
+		return network.Host("client").Dial(ctx, address)
+	})
 
 	dir := t.TempDir()
 	authority := filepath.Join(dir, "ca.pem")
