@@ -48,14 +48,15 @@ func TestEventsAfterAnInstalledSnapshot(t *testing.T) {
 	}
 
 	c.script("kill", fmt.Sprint(away))
-	// A request that the leader has prepared before it drops entries can wait for the node, and bring it that far without a
-	// snapshot. None can have the entries of the second round.
+
+	// A request of up to 64 entries can wait for the node, and bring it that far without a snapshot. The leader keeps the entries after
+	// its last snapshot but one. So that snapshot must be beyond the request's reach, as the one of the third round is.
 	after := happens(2)
-	for range 2 {
+	for range 4 {
 		missed := c.appliedIndex(c.leader())
 		after = append(after, happens(19)...)
 		for _, node := range c.others(away) { // either may lead when the node returns
-			eventually(t, "the entries that the node has missed are dropped", func() bool { return c.snapshotIndex(node) > missed+1 })
+			eventually(t, "a snapshot has entries of this round", func() bool { return c.snapshotIndex(node) > missed+1 })
 		}
 	}
 
