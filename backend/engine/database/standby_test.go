@@ -162,7 +162,8 @@ func TestAnAbsentLoginCostsNoWriteWhereCommitsDoNotWait(t *testing.T) {
 var poolers = map[string]func(*testing.T, *mount) *dbtest.Server{
 	"Pgpool-II": func(t *testing.T, m *mount) *dbtest.Server { return m.connectThroughPgpool(t) },
 	"PgBouncer": func(t *testing.T, m *mount) *dbtest.Server {
-		pooler := dbtest.StartPgBouncer(t, m.srv, nil, "auth_user = "+m.srv.User)
+		// The query of a dropped user waits for a connection to the server that it never gets, by default for two minutes.
+		pooler := dbtest.StartPgBouncer(t, m.srv, nil, "auth_user = "+m.srv.User, "query_wait_timeout = 15")
 		m.write("config/main", fields{"connection_url": m.srv.URL(pooler.Addr), "password": "change-me-by-rotate-root"})
 		return pooler
 	},
