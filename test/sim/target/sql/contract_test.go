@@ -11,11 +11,13 @@ import (
 	"github.com/leasehold/leasehold/test/sim/target/sql"
 )
 
-// contract runs against the model, and in real_test.go against real servers. Where they differ, the real server is right.
-var contract = []struct {
+type contractCase struct {
 	name string
 	run  func(*testing.T, *subject)
-}{
+}
+
+// contract runs against the model, and in real_test.go against real servers. Where they differ, the real server is right.
+var contract = []contractCase{
 	{"a drop ends a login and its sessions", dropEndsSessions},
 	{"a lock-out disables logins by their exact names, and ends their sessions", lockOut},
 	{"only PostgreSQL drops in bulk, and only disabled logins without sessions", bulkDrop},
@@ -23,6 +25,7 @@ var contract = []struct {
 	{"a creation that fails halfway", halfCreation},
 	{"only PostgreSQL has an expiry, which renewals only extend", expiry},
 	{"logins are listed by mark in pages", listing},
+	{"the state of a login says whether it has a session, and whether it is disabled", loginStates},
 	{"absent accounts", absentAccounts},
 	{"sessions survive a new password until they are ended", sessionsSurvive},
 	{"a rotation that fails halfway", halfRotation},
@@ -156,6 +159,32 @@ func listing(t *testing.T, s *subject) {
 	for after, want := range map[string][]string{"": {s.mark + "C", s.mark + "a"}, s.mark + "a": {s.mark + "b"}, s.mark + "b": nil} {
 		if got, err := srv.Names(t.Context(), s.mark[1:], after, 2); err != nil || !slices.Equal(got, want) {
 			t.Errorf("after %q: got %q, %v, want %q", after, got, err, want)
+		}
+	}
+}
+
+// After a failover, the engine decides by these states which ended logins need a drop.
+func loginStates(t *testing.T, s *subject) {
+	srv, connected, disabled, idle := s.open(), s.login("a"), s.login("b"), s.login("c")
+	for _, each := range []*dialect.Login{connected, disabled, idle} {
+		s.create(srv, each)
+	}
+	s.wantLogin(connected.Name, connected.Secret, true)
+	_, err := srv.LockOut(t.Context(), []string{disabled.Name})
+	must(t, err)
+
+	states, err := srv.LoginStates(t.Context(), s.mark, "", 10)
+	must(t, err)
+
+	if len(states) != 3 {
+		t.Fatalf("got the states %+v, want three", states)
+	}
+	for _, state := range states {
+		if want := state.Name == connected.Name; state.Connected != want {
+			t.Errorf("%s is connected: %v, want %v", state.Name, state.Connected, want)
+		}
+		if want := state.Name == disabled.Name; !state.MayBeDisabled && state.Disabled != want {
+			t.Errorf("%s is disabled: %v, want %v", state.Name, state.Disabled, want)
 		}
 	}
 }

@@ -5,10 +5,12 @@ package sql_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/mysql"
 	"github.com/leasehold/leasehold/backend/engine/database/postgres"
 	"github.com/leasehold/leasehold/internal/testonly/dialtest"
@@ -22,6 +24,9 @@ func TestContractOfPostgres(t *testing.T) {
 		s.dialect, s.url, s.postgres = postgres.Dialect{}, srv.URL(srv.Addr), true
 		s.creation = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'; GRANT pg_monitor TO "{{name}}"`
 		s.rotation = `ALTER ROLE "{{name}}" PASSWORD '{{password}}'; GRANT pg_monitor TO "{{name}}"`
+		s.giveObject = func(user string) {
+			srv.Exec(s.t, "CREATE TABLE "+s.own+" ()", fmt.Sprintf(`ALTER TABLE %s OWNER TO "%s"`, s.own, user))
+		}
 		s.lockForBackup = func() func() { return hold(s.t, srv, "BEGIN; LOCK TABLE pg_authid IN SHARE MODE", "COMMIT") }
 		s.waiting = func() int {
 			return count(s.t, srv, "pg_stat_activity WHERE wait_event_type = 'Lock' AND usename = '"+s.own+"'")
@@ -54,6 +59,9 @@ func setUpMySQL(s *subject, srv *dbtest.Server) {
 	grant := "GRANT SELECT ON " + srv.Database + ".* TO "
 	s.creation = "CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; " + grant + "'{{name}}'@'%'"
 	s.rotation = "ALTER USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; " + grant + "'{{name}}'@'%'"
+	s.giveObject = func(user string) {
+		srv.Exec(s.t, fmt.Sprintf("CREATE DEFINER = '%s'@'%%' VIEW %s.%s AS SELECT 1", user, srv.Database, s.own))
+	}
 	s.lockForBackup = func() func() { return hold(s.t, srv, "FLUSH TABLES WITH READ LOCK", "UNLOCK TABLES") }
 	s.waiting = func() int {
 		return count(s.t, srv, "information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for % lock' AND USER = '"+s.own+"'")
@@ -67,12 +75,38 @@ func setUpMySQL(s *subject, srv *dbtest.Server) {
 
 // runReal runs all cases at one server, each with accounts of its own, which setUp creates.
 func runReal(t *testing.T, srv *dbtest.Server, prefix string, setUp func(*subject)) {
-	for i, c := range contract {
+	cases := append(slices.Clone(contract), contractCase{"with KeepOwner, a login that owns something is only disabled", keptOwner})
+	for i, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			s := realSubject(t, srv, fmt.Sprint(prefix, "_", i))
 			setUp(s)
 			c.run(t, s)
 		})
+	}
+}
+
+// keptOwner is not run against the model, whose logins own nothing.
+func keptOwner(t *testing.T, s *subject) {
+	srv, owner, other := s.open(), s.login("a"), s.login("b")
+	s.create(srv, owner)
+	s.create(srv, other)
+	s.wantLogin(owner.Name, owner.Secret, true)
+	s.giveObject(owner.Name)
+
+	for _, name := range []string{owner.Name, other.Name} {
+		drop := &dialect.Login{Name: name, KeepOwner: true}
+		must(t, srv.Drop(t.Context(), drop))
+		if isKept := drop.Kept != ""; isKept != (name == owner.Name) {
+			t.Errorf("the reason to keep %s is %q, want one only for the owner", name, drop.Kept)
+		}
+	}
+
+	s.wantLogin(owner.Name, owner.Secret, false)
+	s.wantSessions(owner.Name, 0)
+	left, err := srv.Names(t.Context(), s.mark, "", 10)
+	must(t, err)
+	if want := []string{owner.Name}; !slices.Equal(left, want) {
+		t.Errorf("the server has %q, want %q", left, want)
 	}
 }
 

@@ -29,6 +29,8 @@ type subject struct {
 	sessions func(user string) int            // counts the sessions of logIn that are still open
 	restart  func()
 
+	giveObject func(user string) // makes the user the owner of something; only at real servers
+
 	lockForBackup func() (unlock func())
 	waiting       func() int // statements of own
 }
