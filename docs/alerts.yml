@@ -47,6 +47,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped"
           description: The cluster serves while a majority is up. If "leasehold status" works at this node, Prometheus' token has ended, or the node cannot check it.
+      # A job that Prometheus cannot start, such as one whose CA file it may not read, has no series at all. A job of another name has some.
+      - alert: LeaseholdNotScraped
+        expr: absent(up{job="leasehold"}) unless on () leasehold_has_leader
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: Prometheus scrapes no node
+          description: No other alert can fire. Prometheus' log says why it has not started the job, such as a CA file that it cannot read.
       - alert: LeaseholdNoFailureTolerance
         expr: max by (job) (leasehold_failure_tolerance) == 0 and on (job) max by (job) (vault_raft_peers) > 1
         for: 2m

@@ -17,17 +17,22 @@ func TestAlertRules(t *testing.T) {
 		t.Fatalf("promtool is missing: run scripts/deps.sh: %v", err)
 	}
 
-	const scenarios = "testdata/alerts_test.yml"
-	for _, args := range [][]string{{"check", "rules", "../../docs/alerts.yml"}, {"test", "rules", scenarios}} {
+	const scenarios, longScenarios = "testdata/alerts_test.yml", "testdata/backupalerts_test.yml"
+	for _, args := range [][]string{{"check", "rules", "../../docs/alerts.yml"}, {"test", "rules", scenarios, longScenarios}} {
 		if out, err := exec.Command(tool, args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 		}
 	}
 
-	text, err := os.ReadFile(scenarios)
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, file := range []string{scenarios, longScenarios} {
+		part, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, part...)
 	}
+
 	fires, quiet := make(map[string]bool), make(map[string]bool)
 	for _, m := range regexp.MustCompile(`alertname: (\w+)\n +exp_alerts:( \[\])?`).FindAllStringSubmatch(string(text), -1) {
 		if m[2] == "" {

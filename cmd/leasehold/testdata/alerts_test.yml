@@ -159,6 +159,42 @@ tests:
       - eval_time: 3m
         alertname: LeaseholdNodeDown
         exp_alerts: []
+  - name: "NotScraped: Prometheus has not started the job"
+    interval: 1m
+    input_series:
+      - {series: 'up{job="node", instance="n1"}', values: "1x10"}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: LeaseholdNotScraped
+        exp_alerts:
+          - exp_labels: {job: "leasehold", severity: "page"}
+            exp_annotations:
+              summary: "Prometheus scrapes no node"
+              description: "No other alert can fire. Prometheus' log says why it has not started the job, such as a CA file that it cannot read."
+  - name: "NotScraped: the scrapes fail, which NodeDown reports"
+    interval: 1m
+    input_series:
+      - {series: 'up{job="leasehold", instance="n1"}', values: "0x10"}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: LeaseholdNotScraped
+        exp_alerts: []
+  - name: "NotScraped: the job has another name"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_has_leader{job="production", instance="n1"}', values: "1x10"}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: LeaseholdNotScraped
+        exp_alerts: []
+  - name: "NotScraped: the first scrape comes a minute after Prometheus has started"
+    interval: 1m
+    input_series:
+      - {series: 'up{job="leasehold", instance="n1"}', values: "_ 1x10"}
+    alert_rule_test:
+      - eval_time: 30s
+        alertname: LeaseholdNotScraped
+        exp_alerts: []
   - name: "NoFailureTolerance: one of three voters is missing"
     interval: 1m
     input_series:
@@ -871,89 +907,6 @@ tests:
       - eval_time: 115m
         alertname: LeaseholdCertificateExpiring
         exp_alerts: []
-  - name: "BackupOld: the leader has no schedule"
-    interval: 5m
-    input_series:
-      - {series: 'leasehold_log_time_seconds{job="leasehold", instance="n1"}', values: "0+300x660"}
-      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n1"}', values: "0x60"}
-      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n2"}', values: "0+300x12 3600x47"}
-      - {series: 'leasehold_scheduled_snapshot_period_seconds{job="leasehold", instance="n2"}', values: "3600x60"}
-    alert_rule_test:
-      - eval_time: 3h
-        alertname: LeaseholdBackupOld
-        exp_alerts: []
-      - eval_time: 4h
-        alertname: LeaseholdBackupOld
-        exp_alerts:
-          - exp_labels: {job: "leasehold", severity: "warning"}
-            exp_annotations:
-              summary: "The cluster has no recent backup"
-              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader? With uploads, only one that was read back from the store counts.'
-  - name: "BackupOld: no schedule, and nothing was ever saved (the clock of the test starts at 0)"
-    interval: 5m
-    input_series:
-      - {series: 'leasehold_log_time_seconds{job="leasehold", instance="n1"}', values: "0+300x660"}
-      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n1"}', values: "0x340"}
-      - {series: 'leasehold_drill{job="leasehold", instance="n1"}', values: "0x340"}
-    alert_rule_test:
-      - eval_time: 27h
-        alertname: LeaseholdBackupOld
-        exp_alerts:
-          - exp_labels: {job: "leasehold", severity: "warning"}
-            exp_annotations:
-              summary: "The cluster has no recent backup"
-              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader? With uploads, only one that was read back from the store counts.'
-  - name: "BackupOld: a client saves one daily, and the node restarts"
-    interval: 5m
-    input_series:
-      - {series: 'leasehold_log_time_seconds{job="leasehold", instance="n1"}', values: "0+300x660"}
-      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n1"}', values: "0x240 72000x11 0x400"}
-    alert_rule_test:
-      - eval_time: 44h
-        alertname: LeaseholdBackupOld
-        exp_alerts: []
-      - eval_time: 47h
-        alertname: LeaseholdBackupOld
-        exp_alerts:
-          - exp_labels: {job: "leasehold", severity: "warning"}
-            exp_annotations:
-              summary: "The cluster has no recent backup"
-              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader? With uploads, only one that was read back from the store counts.'
-  - name: "BackupOld: log time is three hours behind, and snapshots are saved"
-    interval: 5m
-    input_series:
-      - {series: 'leasehold_log_time_seconds{job="leasehold", instance="n1"}', values: "_x36 0+300x24"}
-      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n1"}', values: "_x36 0x11 3600x12"}
-      - {series: 'leasehold_scheduled_snapshot_period_seconds{job="leasehold", instance="n1"}', values: "3600x60"}
-    alert_rule_test:
-      - eval_time: 4h
-        alertname: LeaseholdBackupOld
-        exp_alerts: []
-  - name: "BackupOld: log time is a day ahead, and nothing is saved any more"
-    interval: 5m
-    input_series:
-      - {series: 'leasehold_log_time_seconds{job="leasehold", instance="n1"}', values: "86400+300x60"}
-      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n1"}', values: "86400x60"}
-      - {series: 'leasehold_scheduled_snapshot_period_seconds{job="leasehold", instance="n1"}', values: "3600x60"}
-    alert_rule_test:
-      - eval_time: 4h
-        alertname: LeaseholdBackupOld
-        exp_alerts:
-          - exp_labels: {job: "leasehold", severity: "warning"}
-            exp_annotations:
-              summary: "The cluster has no recent backup"
-              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader? With uploads, only one that was read back from the store counts.'
-  - name: "BackupOld: a drill"
-    interval: 5m
-    input_series:
-      - {series: 'leasehold_log_time_seconds{job="leasehold", instance="n1"}', values: "0+300x660"}
-      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n1"}', values: "0x60"}
-      - {series: 'leasehold_scheduled_snapshot_period_seconds{job="leasehold", instance="n1"}', values: "3600x60"}
-      - {series: 'leasehold_drill{job="leasehold", instance="n1"}', values: "1x60"}
-    alert_rule_test:
-      - eval_time: 4h
-        alertname: LeaseholdBackupOld
-        exp_alerts: []
   - name: "SnapshotsFail: each attempt fails"
     interval: 1m
     input_series:
@@ -1017,6 +970,7 @@ tests:
   - name: "CallsFail: a follower's clients keep being refused"
     interval: 1m
     input_series:
+      - {series: 'up{job="leasehold", instance="n1"}', values: "1x10"}
       - {series: 'leasehold_problem{job="leasehold", instance="n2", kind="cluster_quota"}', values: "1x10"}
       - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n2", code="429"}', values: "0+100x10"}
       - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n1", code="200"}', values: "0+100x10"}
@@ -1027,6 +981,7 @@ tests:
   - name: "CallsFail: a limit of the cluster refuses a call a minute"
     interval: 1m
     input_series:
+      - {series: 'up{job="leasehold", instance="n1"}', values: "1x10"}
       - {series: 'leasehold_problem{job="leasehold", instance="n2", kind="cluster_quota"}', values: "1x10"}
       - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n2", code="429"}', values: "0+1x10"}
       - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n1", code="200"}', values: "0+100x10"}
@@ -1037,6 +992,7 @@ tests:
   - name: "CallsFail: the cluster's lease quota is full, and most calls are renewals"
     interval: 1m
     input_series:
+      - {series: 'up{job="leasehold", instance="n1"}', values: "1x10"}
       - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="cluster_quota"}', values: "1x10"}
       - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n1", code="429"}', values: "0+20x10"}
       - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n1", code="200"}', values: "0+5000x10"}
@@ -1050,6 +1006,7 @@ tests:
   - name: "CallsFail: the cluster's lease quota refuses one lease in a hundred"
     interval: 1m
     input_series:
+      - {series: 'up{job="leasehold", instance="n1"}', values: "1x10"}
       - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="cluster_quota"}', values: "1x10"}
       - {series: 'vault_quota_lease_count_violation{job="leasehold", instance="n1", name="all"}', values: "0+1x10"}
       - {series: 'vault_expire_register_count{job="leasehold", instance="n1"}', values: "0+5x10"}
@@ -1061,6 +1018,7 @@ tests:
   - name: "CallsFail: a burst between two scrapes is over"
     interval: 1m
     input_series:
+      - {series: 'up{job="leasehold", instance="n1"}', values: "1x10"}
       - {series: 'leasehold_problem{job="leasehold", instance="n2", kind="cluster_quota"}', values: "0 0 1 1 1 0x5"}
       - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n2", code="429"}', values: "0 0 500 1000x7"}
       - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n1", code="200"}', values: "0+100x10"}
@@ -1071,6 +1029,7 @@ tests:
   - name: "CallsFail: a team's own limit refuses most calls"
     interval: 1m
     input_series:
+      - {series: 'up{job="leasehold", instance="n1"}', values: "1x10"}
       - {series: 'leasehold_problem{job="leasehold", instance="n2", kind="cluster_quota"}', values: "0x10"}
       - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n2", code="429"}', values: "0+9000x10"}
       - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n1", code="200"}', values: "0+100x10"}
