@@ -4,7 +4,8 @@
 // release itself answered about them. The tests run whole servers on those files, in virtual time and on a simulated network. So the data
 // does not age, and no target is ever called. All keys and passwords in it are made up.
 //
-// A recording never changes. To add that of a new release, let the files record*_test.go store whatever is new in it, and run
+// A release contains its own recording, which never changes afterwards. To add it, let the files record*_test.go store whatever is new.
+// Then run this with the last commit that changes the program:
 //
 //	go test -tags=manual ./test/releases -run=TestRecord -commit=COMMIT
 //

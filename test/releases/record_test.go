@@ -29,6 +29,12 @@ const (
 	hasSavedKeys    = 11 // the keys of issuers are stored
 	hasGroups       = 13 // group_policies and client_url
 	hasStorageQuota = 15
+	hasHolders      = 16 // tokens and leases keep their holder, by which a search can revoke orphans too
+	hasDemandedTLS  = 16 // also password_authentication=plain
+	hasBoundRoles   = 16 // a role of an issuer must say who may log in
+	hasSTSRegions   = 16
+	hasStillValid   = 16 // a revoked AWS session stays listed
+	hasOddDurations = 16 // a duration that is stored as text may have any form
 )
 
 // recorder fills a cluster of a release, and notes what to ask it.
@@ -98,6 +104,7 @@ func (r *recorder) fill(part string) {
 	r.fillLogins()
 	r.fillKV()
 	r.fillLeases()
+	r.fillHolders()
 	r.fillLocks()
 	r.fillWebhook()
 	r.fillDatabases()

@@ -74,6 +74,13 @@ func (r *recorder) fillPolicies() {
 	r.must(r.asRoot("DELETE", "sys/policies/acl/"+r.name("deleted"), nil))
 	r.readBack("sys/policies/acl?list=true", "sys/policies/acl/default")
 
+	if r.has(hasOddDurations) {
+		r.store("sys/policies/acl/"+r.name("days"), object{"policy": `path "*" {
+			capabilities     = ["read"]
+			max_wrapping_ttl = "1.5d"
+		}`})
+	}
+
 	if r.has(hasRotation) {
 		r.store("sys/policies/password/"+r.name("digits"), object{"policy": "length = 24\n" + `rule "charset" { charset = "0123456789" }`})
 		r.readBack("sys/policies/password?list=true")

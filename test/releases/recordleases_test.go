@@ -14,6 +14,14 @@ func (r *recorder) lookUp(issued answer) string {
 	return id
 }
 
+// revokeInVain revokes a lease whose credential cannot be destroyed.
+func (r *recorder) revokeInVain(id string) {
+	r.t.Helper()
+	if a := r.nodes.send(r.asRoot("POST", "sys/leases/revoke", object{"lease_id": id, "sync": true})); a.Status < 400 {
+		r.t.Fatalf("revoke %s: got %v, want a failure", id, a)
+	}
+}
+
 // job makes a call that opens a revocation job, and returns the job's path.
 func (r *recorder) job(path string, body object) string {
 	r.t.Helper()
@@ -139,10 +147,7 @@ func (r *recorder) fillWebhook() {
 
 	// The service refuses one revocation for good, and fails another, which is tried again in an hour.
 	for role, revokePath := range map[string]string{"irrevocable": "/refuses", "failing": "/fails"} {
-		id := r.lookUp(r.hookLease(path, role, revokePath))
-		if a := r.nodes.send(r.asRoot("POST", "sys/leases/revoke", object{"lease_id": id, "sync": true})); a.Status < 400 {
-			r.t.Fatalf("revoke %s: got %v, want a failure", id, a)
-		}
+		r.revokeInVain(r.lookUp(r.hookLease(path, role, revokePath)))
 	}
 	r.readBack("sys/leases?type=irrevocable", "sys/leases/count?type=irrevocable", path+"/roles?list=true")
 

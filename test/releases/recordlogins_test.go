@@ -128,7 +128,11 @@ func (r *recorder) fillOIDC() {
 	const callback = "http://localhost:8250/oidc/callback"
 	path, issuer := r.method("oidc"), r.targets.issuer
 	r.store(path+"/config", issuer.Config())
-	r.store(path+"/role/people", object{"user_claim": "sub", "allowed_redirect_uris": callback, "token_policies": r.name("app")})
+	people := object{"user_claim": "sub", "allowed_redirect_uris": callback, "token_policies": r.name("app")}
+	if r.has(hasBoundRoles) {
+		people["bound_claims_type"], people["bound_claims"] = "glob", object{"sub": "*"}
+	}
+	r.store(path+"/role/people", people)
 
 	address := r.text(r.write(path+"/oidc/auth_url", object{"role": "people", "redirect_uri": callback}), "data", "auth_url")
 	r.token(call{Method: "GET", Path: path + "/oidc/callback?" + issuer.Browse(r.t, address).RawQuery})

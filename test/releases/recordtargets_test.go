@@ -71,6 +71,9 @@ func hostOf(url string) string { return strings.TrimPrefix(url, "http://") }
 func (r *recorder) fillDatabases() {
 	path := r.mount("db", object{"type": "database", "config": object{"default_lease_ttl": "24h"}})
 	r.fillPostgres(path)
+	if r.has(hasDemandedTLS) {
+		r.fillDemandedTLS(path)
+	}
 
 	mariadb := r.targets.mariadb
 	r.store(path+"/config/mariadb", object{
@@ -131,6 +134,16 @@ func (r *recorder) fillPostgres(path string) {
 	r.readBack(path+"/static-roles?list=true", path+"/static-creds/one", path+"/static-creds/two")
 }
 
+// fillDemandedTLS makes a connection with TLS that its URL does not ask for, and with passwords that are not hashed.
+func (r *recorder) fillDemandedTLS(path string) {
+	server := r.targets.postgres
+	r.store(path+"/config/demanding", object{
+		"plugin_name": "postgresql-database-plugin", "username": server.User, "password": server.Password,
+		"connection_url": "postgresql://{{username}}:{{password}}@" + server.Addr + "/" + server.Database,
+		"tls":            true, "tls_ca": server.CA, "password_authentication": "plain",
+	})
+}
+
 func (r *recorder) fillRedis(path string) {
 	server, user, password := r.targets.redis, r.name("leasehold"), r.name("password-at-redis")
 	server.Do("ACL", "SETUSER", user, "on", ">"+password, "+@all")
@@ -169,9 +182,13 @@ func (r *recorder) fillAWS() {
 	server, path := r.targets.aws, r.mount("aws", object{"type": "aws"})
 
 	key := server.OperatorKeys()[0]
-	r.store(path+"/config/root", object{
+	root := object{
 		"access_key": key.ID, "secret_key": key.Secret, "region": "eu-central-1", "iam_endpoint": server.URL, "sts_endpoint": server.URL,
-	})
+	}
+	if r.has(hasSTSRegions) {
+		root["sts_region"] = "eu-west-1"
+	}
+	r.store(path+"/config/root", root)
 	if r.part == "early" {
 		r.write(path+"/config/rotate-root", nil)
 	}
@@ -184,6 +201,11 @@ func (r *recorder) fillAWS() {
 	r.store(path+"/roles/session", object{"credential_type": "session_token"})
 	for _, role := range []string{"user", "assumed", "federated", "session"} {
 		r.lookUp(r.get(path + "/creds/" + role))
+	}
+
+	// Nobody can end a session, so its lease stays after the revocation.
+	if r.has(hasStillValid) {
+		r.revokeInVain(r.lookUp(r.get(path + "/creds/session")))
 	}
 
 	// AWS verifies the signature of the call, and so the sealed key.
