@@ -53,7 +53,7 @@ fi
 if [[ -n "$behind" ]]; then
   [[ -z "${LEASEHOLD_BIN:-}" ]] || LEASEHOLD_BIN=$(realpath "$LEASEHOLD_BIN")
   export LEASEHOLD_BEHIND=$behind LEASEHOLD_OTHERS=${others:-20} PATH=$PATH:/usr/sbin
-  exec go test -tags=system -count=1 -timeout=24h -run="^TestBehindOneAddress\$/(${only//,/|})" -v ./test/packaging
+  exec go test -tags=system,release -count=1 -timeout=24h -run="^TestBehindOneAddress\$/(${only//,/|})" -v ./test/packaging
 fi
 if ((quota)); then
   LEASEHOLD_QUOTA_KILLS=$kills exec go test -tags=system -count=1 -timeout=24h -run='^TestS27_AQuotaIsExact$' -v ./test/failover

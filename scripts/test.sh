@@ -162,8 +162,8 @@ tagged_files() { comm -23 <(all_files "$1") <(all_files ""); }
 # from the repository's own.
 driving_processes() { sed -nE '\,^\./test/repository/,d; \,^\./(cmd|test)/,p'; }
 
-# repeated_files: lists the test files whose second run would add nothing to "make test". run_tests gives no race detector to tests that
-# drive other processes, so of those only a package with larger sizes gains from it.
+# repeated_files: lists the test files whose second run would add nothing to "make test". start_tests gives no race detector to tests
+# that drive other processes, so of those only a package with larger sizes gains from it.
 repeated_files() {
   local file
   for file in $(test_files "" | driving_processes); do
@@ -217,31 +217,46 @@ raced_files() {
 
 with_detector() { CGO_ENABLED=1 run_files -timeout=30m -p=2 -parallel=3 "${detector[@]}" "$@"; }
 
-# run_tests TAG FILES N: runs the tests in FILES with the race detector, and beside them those in which it could find nothing. Of these,
-# N packages run at a time.
-run_tests() {
+# start_tests TAG FILES N: runs the tests in FILES with the race detector, and beside them those in which it could find nothing. Of these,
+# N packages run at a time. The caller must call finish_background.
+start_tests() {
   local tag=$1 files=$2 at_once=$3 raced
   raced=$(raced_files "$tag" "$files")
   beside "tests without the race detector" run_files -tags="$tag" -timeout=30m -p="$at_once" -parallel=3 \
     <<<"$(without "$raced" <<<"$files")"
   step "tests with the race detector" with_detector -tags="$tag" <<<"$raced"
-  finish_background
 }
 
-# quick_files lists the tests of "make test" that get the race detector in CI. The packages that are left out would take two thirds of its
-# time. The simulation runs their code with the detector, and full_sizes their tests.
-quick_files() { all_files "" | sed -E '\,^\./(httpapi|cluster|expiration|fsm)/[^/]*$,d'; }
+# with_goroutines: passes on the files of the standard input in or below whose folder some code starts a goroutine.
+with_goroutines() {
+  local file
+  while read -r file; do
+    if grep -rqE --include='*.go' '^\s*go [a-z(]|\.Go\(|AfterFunc\(' "${file%/*}"; then echo "$file"; fi
+  done
+}
+
+# quick_files lists the tests of "make test" that get the race detector in CI. The packages that are left out by name would take most of
+# its time. The simulation runs their code with the detector, and full_sizes their tests.
+quick_files() {
+  all_files "" | sed -E '\,^\./(httpapi|cluster|expiration|fsm|client/withserver)/[^/]*$,d; \,^\./backend/,d' | with_goroutines
+}
 
 # integration_tests TAG: the detector together with real servers or full sizes takes several times as long, and is left to full_sizes.
 integration_tests() {
-  beside "tests with real programs" run_files -tags="$1" -timeout=30m -p=2 -parallel=3 <<<"$(tagged_files "$1")"
+  local files flags=(-tags="$1" -timeout=30m -p=2 -parallel=3)
+  files=$(tagged_files "$1")
+
+  # The stock clients in the nested module mostly wait, so they must not be left to run alone at the end.
+  beside "tests with real programs" run_files "${flags[@]}" <<<"$(sed "\,^\./$nested/,d" <<<"$files")"
   step "short tests with the race detector" with_detector -short <<<"$(raced_files "" "$(quick_files)")"
+  step "stock clients" run_files "${flags[@]}" <<<"$(sed -n "\,^\./$nested/,p" <<<"$files")"
   finish_background
 }
 
 # full_sizes runs the tests that "make test" and "make test-integration" have run with fewer seeds or without the race detector.
 full_sizes() {
-  run_tests integration "$(all_files integration | without "$(repeated_files)" "$(tagged_files integration | driving_processes)")" 2
+  start_tests integration "$(all_files integration | without "$(repeated_files)" "$(tagged_files integration | driving_processes)")" 2
+  finish_background
 }
 
 # These tests start the program thousands of times, which takes several times as long with the detector. So only a release gets that.
@@ -253,18 +268,23 @@ system_command_files() { tagged_files system | grep '^\./cmd/'; }
 
 system_commands() { system_command_files | run_files -tags=system -timeout=30m -p=2 -parallel=3; }
 
+# These few tests are long, and run one after the other. In the order of run_files they would start late, and run alone at the end.
+credential_files() { tagged_files system | grep '^\./test/credentials/'; }
+
+with_credentials() { credential_files | run_files -tags=system -timeout=30m -parallel=3; }
+
 # The kernel may give all containers together no more CPU than one process outside them. Beside the nodes of other tests, theirs can then
 # stall for seconds.
-container_files() { tagged_files system | grep -E '^\./test/(compose/|interop/workloads/pods_test)'; }
+container_files() { tagged_files system | grep '^\./test/compose/'; }
 
 with_containers() { container_files | run_files -tags=system -timeout=30m -parallel=2; }
 
 # The clients in these tests must renew leases in real time. Linux may share the processors among sessions, and every node and every
 # backend of PostgreSQL has its own, while all clients and compilers share ours. Beside other tests with many sessions, they can starve
-# for longer than their leases last. So these packages do not even run beside each other.
-renewing_files() { tagged_files system | sed -nE '\,^\./test/(services/|packaging/behind_test\.go$),p'; }
+# for longer than their leases last.
+renewing_files() { tagged_files system | grep '^\./test/services/'; }
 
-with_renewals() { renewing_files | run_files -tags=system -timeout=30m -p=1 -parallel=3; }
+with_renewals() { renewing_files | run_files -tags=system -timeout=30m -parallel=3; }
 
 # The demo has ten real seconds for a failover, which a machine that is busy with other tests can exceed.
 demo_files() { tagged_files system | sed -n '\,^\./test/docs/demo_test\.go$,p'; }
@@ -277,7 +297,7 @@ nested_files() { tagged_files system | grep "^\./$nested/" | without "$(containe
 in_nested_module() { nested_files | run_files -tags=system -timeout=30m -p=2 -parallel=3; }
 
 # These tests only compute: they start no process, and their time is virtual.
-computing_files() { tagged_files system | grep -E '^\./(fsm|test/sim)/[^/]*$'; }
+computing_files() { tagged_files system | grep -E '^\./fsm/[^/]*$'; }
 
 # Unlike the other tests below test/, the simulation runs the servers in its own process.
 simulate_with_detector() {
@@ -287,22 +307,25 @@ simulate_with_detector() {
 # compute_in_idle_time lowers the priority of its shell, so it must run in the background.
 compute_in_idle_time() {
   renice -n 19 -p "$BASHPID" >/dev/null
-  step "models and the simulation" run_files -tags=system -timeout=30m -p=1 -parallel=3 <<<"$(computing_files)"
+  step "the model of the state machine" run_files -tags=system -timeout=30m -parallel=3 <<<"$(computing_files)"
   step "the simulation with the race detector" simulate_with_detector
   step "files for other systems" lint_other_systems
 }
 
 # The lists above divide the files. Tests that mostly wait run beside those that keep the processors busy:
 #
-#   1. all that are in no list
+#   1. all that are in no list, and credential_files
 #   2. system_command_files, beside nested_files
 #   3. container_files and then renewing_files, beside computing_files
 #   4. demo_files, alone
 system_tests() {
   local listed=(
-    "$(system_command_files)" "$(nested_files)" "$(container_files)" "$(renewing_files)" "$(computing_files)" "$(demo_files)"
+    "$(credential_files)" "$(system_command_files)" "$(nested_files)" "$(container_files)" "$(renewing_files)" "$(computing_files)"
+    "$(demo_files)"
   )
-  run_tests system "$(tagged_files system | without "${listed[@]}")" 3
+  start_tests system "$(tagged_files system | without "${listed[@]}")" 3
+  step "credentials under faults" with_credentials
+  finish_background
 
   beside "the web UI, and the module's other tests" in_nested_module
   step "the command line" system_commands
@@ -310,7 +333,7 @@ system_tests() {
 
   beside "all that runs beside the containers" compute_in_idle_time
   step "tests with containers" with_containers
-  step "services and balancers" with_renewals
+  step "services" with_renewals
   finish_background
 
   step "the demo" with_demo
@@ -325,7 +348,7 @@ release_files() {
   tagged_files system | grep -E '^\./test/compose/'
 }
 
-# One package runs at a time, because one of them has containers.
+# One package runs at a time, because some have containers, or clients that must renew leases in real time.
 release_tests() { release_files | run_files -tags=system,release -timeout=60m -p=1 -parallel=2; }
 
 # The overlay has everything compiled again, so only the Go of releases replays seeds. test/sim/overlay tries both on a small program.

@@ -36,7 +36,7 @@ var tinyModule = map[string]string{
 	"Makefile":         "build:\n",
 	"scripts/deps.sh":  "#!/bin/sh\n",
 	"a/plain_test.go":  tinyTest("", "TestPlain", ""),
-	"a/race_test.go":   tinyTest("//go:build race", "TestRace", ""),
+	"a/race_test.go":   tinyTest("//go:build race", "TestRace", "go func() {}()"),
 	"a/norace_test.go": tinyTest("//go:build !race", "TestNoRace", ""),
 	"a/system_test.go": tinyTest("//go:build system", "TestSystem", ""),
 	"test/b/b_test.go": tinyTest("//go:build integration", "TestIntegration", ""),
@@ -97,9 +97,15 @@ func makeTest(t *testing.T, mode, ci string, other map[string]string) (ran []str
 	return ran, string(out), err
 }
 
+// racedOnlyForReleases are tests in a large package, and in one without goroutines.
+var racedOnlyForReleases = map[string]string{
+	"fsm/fsm_test.go":              tinyTest("//go:build race", "TestTheLargePackages", "go func() {}()"),
+	"test/repository/race_test.go": tinyTest("//go:build race", "TestWithoutGoroutines", ""),
+}
+
 // Of the tests of "make test", only those in which the race detector can find something run again.
 func TestMakeTestRunsTestsByTheirTags(t *testing.T) {
-	ran, out, err := makeTest(t, "integration", "true", nil)
+	ran, out, err := makeTest(t, "integration", "true", racedOnlyForReleases)
 	want := []string{"TestIntegration", "TestNestedIntegration", "TestPlain", "TestRace"}
 	if err != nil || !slices.Equal(ran, want) {
 		t.Errorf("got %v and the error %v, want %v:\n%s", ran, err, want, out)
@@ -110,22 +116,15 @@ func TestMakeTestRunsTestsByTheirTags(t *testing.T) {
 var fullSized = []string{"TestNoRace", "TestPlain", "TestRace", "TestSized"}
 
 func TestAReleaseGetsFullSizesAndRealServersWithTheRaceDetector(t *testing.T) {
-	ran, out, _ := makeTest(t, "release", "true", map[string]string{
-		"a/plain_test.go":  tinyTest("", "TestPlain", `if testing.Short() { os.Remove(os.Getenv("RAN") + "/TestPlain") }`),
-		"fsm/fsm_test.go":  tinyTest("//go:build race", "TestTheLargePackages", ""),
-		"a/server_test.go": tinyTest("//go:build integration && race", "TestWithAServer", ""),
-	})
-	if want := append(slices.Clone(fullSized), "TestTheLargePackages", "TestWithAServer"); !slices.Equal(ran, want) {
-		t.Errorf("got %v, want %v:\n%s", ran, want, out)
-	}
-}
+	files := maps.Clone(racedOnlyForReleases)
+	files["a/plain_test.go"] = tinyTest("", "TestPlain", `if testing.Short() { os.Remove(os.Getenv("RAN") + "/TestPlain") }`)
+	files["a/server_test.go"] = tinyTest("//go:build integration && race", "TestWithAServer", "")
 
-func TestTheRepositorysTestsGetTheRaceDetector(t *testing.T) {
-	ran, out, err := makeTest(t, "integration", "true", map[string]string{
-		"test/repository/race_test.go": tinyTest("//go:build race", "TestRepository", ""),
-	})
-	if err != nil || !slices.Contains(ran, "TestRepository") {
-		t.Errorf("got %v and the error %v, want TestRepository among them:\n%s", ran, err, out)
+	ran, out, _ := makeTest(t, "release", "true", files)
+
+	want := append(slices.Clone(fullSized), "TestTheLargePackages", "TestWithAServer", "TestWithoutGoroutines")
+	if !slices.Equal(ran, want) {
+		t.Errorf("got %v, want %v:\n%s", ran, want, out)
 	}
 }
 
@@ -163,17 +162,16 @@ func TestMakeTestReportsAFailure(t *testing.T) {
 func systemFiles() map[string]string {
 	files := map[string]string{"scripts/fuzz.sh": "#!/bin/sh\n"}
 	for file, name := range map[string]string{
-		"a/system_test.go":                    "TestSystem",
-		"cmd/e/e_test.go":                     "TestCommand",
-		"fsm/model_test.go":                   "TestModel",
-		"test/compose/compose_test.go":        "TestCompose",
-		"test/docs/demo_test.go":              "TestDemo",
-		"test/interop/ui/ui_test.go":          "TestUI",
-		"test/interop/workloads/pods_test.go": "TestPods",
-		"test/packaging/balance_test.go":      "TestBalancers",
-		"test/packaging/behind_test.go":       "TestBehind",
-		"test/services/events_test.go":        "TestServices",
-		"test/sim/every_test.go":              "TestEveryFault",
+		"a/system_test.go":                "TestSystem",
+		"cmd/e/e_test.go":                 "TestCommand",
+		"fsm/model_test.go":               "TestModel",
+		"test/compose/compose_test.go":    "TestCompose",
+		"test/credentials/orphan_test.go": "TestCredentials",
+		"test/docs/demo_test.go":          "TestDemo",
+		"test/interop/ui/ui_test.go":      "TestUI",
+		"test/packaging/balance_test.go":  "TestBalancers",
+		"test/services/events_test.go":    "TestServices",
+		"test/sim/world_test.go":          "TestSimulation",
 	} {
 		files[file] = tinyTest("//go:build system", name, `t.Error("with the Go", os.Getenv("RELEASE_GO")+".")`)
 	}
@@ -188,8 +186,8 @@ func TestTheLongerCommandsRunAndReportEachOfTheirTests(t *testing.T) {
 		want            []string
 	}{
 		{"system", "local", []string{
-			"TestBalancers", "TestBehind", "TestCommand", "TestCompose", "TestDemo", "TestEveryFault", "TestModel",
-			"TestPods", "TestServices", "TestSystem", "TestUI",
+			"TestBalancers", "TestCommand", "TestCompose", "TestCredentials", "TestDemo", "TestModel", "TestServices", "TestSimulation",
+			"TestSystem", "TestUI",
 		}},
 		{"release", "", []string{"TestCommand", "TestCompose", "TestOlder"}},
 	} {

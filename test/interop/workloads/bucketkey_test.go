@@ -9,6 +9,12 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 )
 
+// bucketVariables returns the names that the manual gives to the two parts of the bucket's key.
+func bucketVariables(t *testing.T) (id, secret string) {
+	page := string(read(t, root+"/docs/"+manual))
+	return printed(t, page, `(\w*AWS_ACCESS_KEY_ID)`), printed(t, page, `(\w*AWS_SECRET_ACCESS_KEY)`)
+}
+
 // The plain variables of AWS would also sign the calls of KMS and of the aws engine, in place of the pods' role.
 func TestTheKeyOfTheBucketIsOnlyForUploads(t *testing.T) {
 	id, secret := bucketVariables(t)

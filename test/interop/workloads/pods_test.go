@@ -1,4 +1,4 @@
-//go:build system
+//go:build system && release
 
 package workloads
 
@@ -82,12 +82,6 @@ func newOffsite(t *testing.T, o *operator) offsite {
 	o.putSecret(t, "leasehold-s3", map[string][]byte{id: []byte(buckettest.AccessKey), secret: []byte(buckettest.SecretKey)})
 	must(t, os.WriteFile(o.home+"/offline.key", []byte(key.String()), 0o600))
 	return offsite{bucket, o.serve(t, bucket), key, kms.Config(o.serve(t, kms, cert))}
-}
-
-// bucketVariables returns the names that the manual gives to the two parts of the bucket's key.
-func bucketVariables(t *testing.T) (id, secret string) {
-	page := string(read(t, root+"/docs/"+manual))
-	return printed(t, page, `(\w*AWS_ACCESS_KEY_ID)`), printed(t, page, `(\w*AWS_SECRET_ACCESS_KEY)`)
 }
 
 func (o *operator) rollOut(t *testing.T, site offsite) {
