@@ -164,14 +164,6 @@ func sameEntry(a, b []byte) bool {
 	})
 }
 
-// levelSixteenWorld raises the feature level to 16, which changes no command.
-func levelSixteenWorld(t *testing.T) *world {
-	w := levelFive(t, 2)
-	w.must(&command.SetFeatureLevel{Level: 16})
-	w.token("t1", rootHash, time.Hour)
-	return w
-}
-
 // goldenWorld applies every type of command of the released levels and leaves objects of every kind behind.
 func goldenWorld(t testing.TB) *world {
 	w := newWorld(t)
