@@ -24,6 +24,7 @@ func TestContractOfPostgres(t *testing.T) {
 		s.dialect, s.url, s.postgres = postgres.Dialect{}, srv.URL(srv.Addr), true
 		s.creation = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'; GRANT pg_monitor TO "{{name}}"`
 		s.rotation = `ALTER ROLE "{{name}}" PASSWORD '{{password}}'; GRANT pg_monitor TO "{{name}}"`
+		s.disable = func(user string) { srv.Exec(s.t, `ALTER ROLE "`+user+`" NOLOGIN`) }
 		s.giveObject = func(user string) {
 			srv.Exec(s.t, "CREATE TABLE "+s.own+" ()", fmt.Sprintf(`ALTER TABLE %s OWNER TO "%s"`, s.own, user))
 		}
@@ -59,6 +60,7 @@ func setUpMySQL(s *subject, srv *dbtest.Server) {
 	grant := "GRANT SELECT ON " + srv.Database + ".* TO "
 	s.creation = "CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; " + grant + "'{{name}}'@'%'"
 	s.rotation = "ALTER USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; " + grant + "'{{name}}'@'%'"
+	s.disable = func(user string) { srv.Exec(s.t, "ALTER USER '"+user+"'@'%' ACCOUNT LOCK") }
 	s.giveObject = func(user string) {
 		srv.Exec(s.t, fmt.Sprintf("CREATE DEFINER = '%s'@'%%' VIEW %s.%s AS SELECT 1", user, srv.Database, s.own))
 	}
@@ -75,8 +77,7 @@ func setUpMySQL(s *subject, srv *dbtest.Server) {
 
 // runReal runs all cases at one server, each with accounts of its own, which setUp creates.
 func runReal(t *testing.T, srv *dbtest.Server, prefix string, setUp func(*subject)) {
-	cases := append(slices.Clone(contract), contractCase{"with KeepOwner, a login that owns something is only disabled", keptOwner})
-	for i, c := range cases {
+	for i, c := range slices.Concat(contract, beyondTheModel) {
 		t.Run(c.name, func(t *testing.T) {
 			s := realSubject(t, srv, fmt.Sprint(prefix, "_", i))
 			setUp(s)
@@ -85,7 +86,26 @@ func runReal(t *testing.T, srv *dbtest.Server, prefix string, setUp func(*subjec
 	}
 }
 
-// keptOwner is not run against the model, whose logins own nothing.
+// beyondTheModel has the cases for which the model has nothing: objects, and an administrator who disables a login.
+var beyondTheModel = []contractCase{
+	{"with KeepOwner, a login that owns something is only disabled", keptOwner},
+	{"a login that is disabled by hand keeps its session, and its state says so", disabledWithSession},
+}
+
+func disabledWithSession(t *testing.T, s *subject) {
+	srv, l := s.open(), s.login("a")
+	s.create(srv, l)
+	s.wantLogin(l.Name, l.Secret, true)
+	s.disable(l.Name)
+
+	states, err := srv.LoginStates(t.Context(), s.mark, "", 10)
+	must(t, err)
+
+	if len(states) != 1 || !states[0].Connected {
+		t.Errorf("got the states %+v, want one that is connected", states)
+	}
+}
+
 func keptOwner(t *testing.T, s *subject) {
 	srv, owner, other := s.open(), s.login("a"), s.login("b")
 	s.create(srv, owner)

@@ -29,7 +29,8 @@ type subject struct {
 	sessions func(user string) int            // counts the sessions of logIn that are still open
 	restart  func()
 
-	giveObject func(user string) // makes the user the owner of something; only at real servers
+	// Only real servers have these. An administrator makes a user the owner of something, or disables it.
+	giveObject, disable func(user string)
 
 	lockForBackup func() (unlock func())
 	waiting       func() int // statements of own
