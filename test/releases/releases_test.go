@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -52,10 +53,17 @@ func TestT30_TheDataOfEveryReleaseOpens(t *testing.T) {
 	}
 }
 
-// A release raises the feature level by one at most. So only the level of this build may still lack its recording.
+// A release raises the feature level by one at most. The new level needs its recording once the changelog calls the version released.
 func TestTheLastReleaseIsRecorded(t *testing.T) {
-	if newest := slices.Max(releasedLevels); newest < feature.Current-1 {
-		t.Errorf("the newest recording is of level %d, want at least %d: see doc.go", newest, feature.Current-1)
+	changelog, err := os.ReadFile("../../CHANGELOG.md")
+	check(t, err)
+
+	want := feature.Current
+	if strings.Contains(string(changelog), " (unreleased)\n") {
+		want--
+	}
+	if newest := slices.Max(releasedLevels); newest < want {
+		t.Errorf("the newest recording is of level %d, want at least %d: see doc.go", newest, want)
 	}
 }
 
