@@ -45,7 +45,7 @@ jobs:
           && '["test-integration", "test-system", "test-release"]'
           || '["test-integration", "test-system"]') }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ matrix.target == 'test-release' && 240 || 90 }}
     steps:
       - uses: actions/checkout@v6
         with:

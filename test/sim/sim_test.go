@@ -5,7 +5,7 @@
 // docs/internals/reliability.md has its commands. TestSimulation makes many more calls against a fake engine, and checks their order:
 //
 //	go test ./test/sim                                                    the first 50 seeds
-//	go test -tags system ./test/sim                                       and 100 more
+//	go test -tags system,release ./test/sim                               and 100 more
 //	LEASEHOLD_SEED=random go test ./test/sim                              new seeds
 //	LEASEHOLD_SIM_SEED=17 go test -run TestSimulation ./test/sim          repeat the faults and calls of one seed
 //	LEASEHOLD_SIM_FOR=1h go test -tags manual -v -timeout 0 -run TestLong ./test/sim
