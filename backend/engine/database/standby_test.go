@@ -15,6 +15,7 @@ import (
 func newSynchronous(t *testing.T) (*replicated, *dbtest.Proxy) {
 	t.Parallel() // it has its own servers
 	r := newReplicated(t, "postgres")
+	r.srv.Exec(t, "ALTER ROLE leasehold SET synchronous_commit = on") // the unfriendly defaults have it off
 	proxy := dbtest.StartProxy(t, r.srv.Addr)
 	r.connect(proxy.Addr, fields{"username": "leasehold", "password": "change-me-by-rotate-root"})
 	r.role("app", nil)

@@ -35,7 +35,7 @@ func befriendPostgres(ctx context.Context, conn *pgx.Conn) error {
 
 	var resets []string
 	for _, setting := range []string{
-		"default_transaction_read_only = off", "default_transaction_isolation = 'read committed'", "synchronous_commit = on",
+		"default_transaction_read_only = off", "default_transaction_isolation = 'read committed'", "synchronous_commit = local",
 		"DateStyle = ISO", "TimeZone = UTC", "idle_in_transaction_session_timeout = 0", "statement_timeout = 0", "transaction_timeout = 0",
 	} {
 		resets = append(resets, "SET "+setting)
