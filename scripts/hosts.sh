@@ -12,7 +12,7 @@
 #   scripts/hosts.sh clean              removes all hosts and the network
 #
 # The host with N=2 is the name server, so boot it first. On each host, the user sre can log in to all others as root. $HOSTS_DIR holds the
-# disks, and its folder "share" is /share on every host. $HOSTS_NET names the network, and $HOSTS_IMAGE the folder of the image.
+# disks, and its folder "share" is /share on every host, read-only. $HOSTS_NET names the network, and $HOSTS_IMAGE the image's folder.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 umask 022
@@ -181,7 +181,7 @@ clean() {
 ((EUID == 0)) || fail "this needs root"
 name=${2:-}
 host=$dir/hosts/$name
-[[ ${1:-} =~ ^(image|clean)$ || $name =~ ^[a-z0-9]+$ ]] || fail "give a command and a host's name: see the first lines of this script"
+[[ ${1:-} =~ ^(image|clean)$ || $name =~ ^[a-z0-9]+$ ]] || fail "give a command, and a name of letters and digits: see the top of this script"
 
 case $1 in
   image) build_image ;;
