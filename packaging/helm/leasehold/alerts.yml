@@ -50,7 +50,7 @@ groups:
       # A job that Prometheus cannot start, such as one whose CA file it may not read, has no series at all. A job of another name has some.
       - alert: LeaseholdNotScraped
         expr: absent(up{job="leasehold"}) unless on () leasehold_has_leader
-        for: 5m
+        for: 150s
         labels: {severity: page}
         annotations:
           summary: Prometheus scrapes no node
