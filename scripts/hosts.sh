@@ -181,7 +181,7 @@ clean() {
 ((EUID == 0)) || fail "this needs root"
 name=${2:-}
 host=$dir/hosts/$name
-[[ ${1:-} =~ ^(image|clean)$ || $name =~ ^[a-z0-9]+$ ]] || fail "give a command, and a name of letters and digits: see the top of this script"
+[[ ${1:-} =~ ^(image|clean)$ || $name =~ ^[a-z0-9]+$ ]] || fail "give a command, and a name of letters and digits: see the first lines"
 
 case $1 in
   image) build_image ;;
