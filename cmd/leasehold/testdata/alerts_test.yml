@@ -170,7 +170,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "page"}
             exp_annotations:
               summary: "Prometheus scrapes no node"
-              description: "No other alert can fire. Prometheus' log says why it has not started the job, such as a CA file that it cannot read."
+              description: "The cluster may be well or down, and no other alert can fire. Prometheus finds no node, or cannot start the job; see its log."
   - name: "NotScraped: the scrapes fail, which NodeDown reports"
     interval: 1m
     input_series:

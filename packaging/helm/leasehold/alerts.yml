@@ -54,7 +54,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: Prometheus scrapes no node
-          description: No other alert can fire. Prometheus' log says why it has not started the job, such as a CA file that it cannot read.
+          description: The cluster may be well or down, and no other alert can fire. Prometheus finds no node, or cannot start the job; see its log.
       - alert: LeaseholdNoFailureTolerance
         expr: max by (job) (leasehold_failure_tolerance) == 0 and on (job) max by (job) (vault_raft_peers) > 1
         for: 2m

@@ -3,6 +3,7 @@
 package workloads
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -21,18 +22,19 @@ func TestChartAlerts(t *testing.T) {
 	for name, c := range map[string]struct {
 		values string
 		series map[string]string
-		fires  bool
+		fires  string // the only alert that fires, if any
 	}{
-		"healthy":            {"", map[string]string{}, false},
-		"no leader":          {"", map[string]string{"leasehold_is_leader" + own: "0x20"}, true},
-		"one pod pending":    {"", map[string]string{third: gone}, true},
-		"all pods pending":   {"", map[string]string{"up" + own: gone, second: gone, third: gone, "leasehold_is_leader" + own: gone}, true},
-		"other installation": {"", map[string]string{"leasehold_is_leader" + other: "0x20"}, false},
-		"a Vault":            {"", map[string]string{`vault_expire_num_irrevocable_leases{job="vault"}`: "1x20"}, false},
-		"elections":          {"", map[string]string{campaigns: "0x10 9x10", started: "-3600x20"}, true},
-		"a new pod":          {"", map[string]string{campaigns: "0x10 9x10", started: "-3600x10 630x10"}, false},
+		"healthy":         {"", map[string]string{}, ""},
+		"no leader":       {"", map[string]string{"leasehold_is_leader" + own: "0x20"}, "LeaseholdNoLeader"},
+		"one pod pending": {"", map[string]string{third: gone}, "LeaseholdPodMissing"},
+		"all pods pending": {"",
+			map[string]string{"up" + own: gone, second: gone, third: gone, "leasehold_is_leader" + own: gone}, "LeaseholdNotScraped"},
+		"other installation": {"", map[string]string{"leasehold_is_leader" + other: "0x20"}, ""},
+		"a Vault":            {"", map[string]string{`vault_expire_num_irrevocable_leases{job="vault"}`: "1x20"}, ""},
+		"elections":          {"", map[string]string{campaigns: "0x10 9x10", started: "-3600x20"}, "LeaseholdElections"},
+		"a new pod":          {"", map[string]string{campaigns: "0x10 9x10", started: "-3600x10 630x10"}, ""},
 		"other prefix": {"settings: {telemetry: {metrics_prefix: lh}}",
-			map[string]string{"lh_raft_peers" + own: "5x20", "leasehold_failure_tolerance" + own: "0x20"}, true},
+			map[string]string{"lh_raft_peers" + own: "5x20", "leasehold_failure_tolerance" + own: "0x20"}, "LeaseholdNoFailureTolerance"},
 	} {
 
 		t.Run(name, func(t *testing.T) {
@@ -49,10 +51,12 @@ func TestChartAlerts(t *testing.T) {
 				input = append(input, object{"series": series, "values": values})
 			}
 
-			check := object{"expr": `ALERTS{alertstate="firing"}`, "eval_time": "15m"}
-			if c.fires {
-				check["expr"] = `absent(ALERTS{alertstate="firing"})`
+			// The query must find nothing: no other alert, and not the absence of the expected one.
+			query := fmt.Sprintf(`ALERTS{alertstate="firing", alertname!=%q}`, c.fires)
+			if c.fires != "" {
+				query += fmt.Sprintf(` or absent(ALERTS{alertstate="firing", alertname=%q})`, c.fires)
 			}
+			check := object{"expr": query, "eval_time": "15m"}
 
 			dir := t.TempDir()
 			for file, content := range map[string]any{"rules.yml": rule.Spec, "test.yml": object{
@@ -65,7 +69,7 @@ func TestChartAlerts(t *testing.T) {
 			}
 
 			if out, err := exec.Command("promtool", "test", "rules", dir+"/test.yml").CombinedOutput(); err != nil {
-				t.Errorf("want an alert: %v; %s", c.fires, strings.Join(strings.Fields(string(out)), " "))
+				t.Errorf("want the alert %q: %s", c.fires, strings.Join(strings.Fields(string(out)), " "))
 			}
 		})
 	}

@@ -64,7 +64,7 @@ spec:
   {{- $prefix := get (.Values.settings.telemetry | default dict) "metrics_prefix" | default "vault" }}
   {{- $rules | replace "vault_" (print $prefix "_") | trim | nindent 2 }}
         - alert: LeaseholdPodMissing # a pod without an address is no target, so it has no "up" that could be 0
-          expr: count by (job) (up{{ $own }}) < {{ .Values.replicaCount }} or absent(up{{ $own }})
+          expr: count by (job) (up{{ $own }}) < {{ .Values.replicaCount }} # if all are missing, LeaseholdNotScraped fires
           for: 2m
           labels: {severity: page}
           annotations:
