@@ -53,5 +53,7 @@ echo "Building $binary: $todo packages, about $((todo * each / 60000 / cores + 1
 { build -v 2>&1 && echo "build succeeded"; } | progress
 echo "Built in $(($(date +%s) - begin)) s."
 case $(go env GOVERSION) in
-  go1.26.[0-8] | go1.27.[01]) echo "For production, build with a newer Go: a client can crash this one's HTTP/2 server (GO-2026-6617)." ;;
+  go1.26.[0-8] | go1.27.[01])
+    echo "For production, build with Go 1.26.9, 1.27.2 or later: a client can crash this Go's HTTP/2 server (GO-2026-6617)."
+    ;;
 esac
