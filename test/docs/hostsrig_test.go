@@ -22,7 +22,10 @@ import (
 )
 
 // hostAddresses are the last numbers of the hosts' addresses. The operator's machine, ops, is also the name server.
-var hostAddresses = map[string]string{"ops": "2", "db": "3", "n1": "11", "n2": "12", "n3": "13", "n4": "14", "n5": "15"}
+var hostAddresses = map[string]string{
+	"ops": "2", "db": "3", "shop": "4", "prometheus": "5",
+	"n1": "11", "n2": "12", "n3": "13", "n4": "14", "n5": "15",
+}
 
 // hosts are machines with systemd, on a network of their own: see scripts/hosts.sh.
 type hosts struct {

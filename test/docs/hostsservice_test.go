@@ -59,7 +59,7 @@ cp /share/shop.service /etc/systemd/system
 // shopSettings are what the service of package services needs besides the guide's unit, which names it.
 const shopSettings = `mkdir /etc/systemd/system/shop.service.d
 printf '[Service]\nEnvironment=POOL_LIFETIME=5\n' >/etc/systemd/system/shop.service.d/pool.conf
-printf '[Socket]\nListenStream=127.0.0.1:8080\n' >/etc/systemd/system/shop.socket
+printf '[Socket]\nListenStream=8080\n' >/etc/systemd/system/shop.socket
 `
 
 // TestTheUnitOfTheServicesGuide runs gunicorn under a real systemd, on the socket of a socket unit, through a rotation, a kill and a stop.
@@ -74,32 +74,49 @@ func TestTheUnitOfTheServicesGuide(t *testing.T) {
 	d.on("db", "runuser -u postgres -- psql -v ON_ERROR_STOP=1 -f /share/group.sql app")
 	d.follow(servicesPage, "allowed=$(", "default_ttl=1h max_ttl=24h", "default_ttl=20s max_ttl=1m")
 	d.follow(servicesPage, "role-id > role-id")
-	d.follow(servicesPage, "cat > pg_service.template", "verify-full", "require")
 
-	// The operator's machine has this release, and stands in for the service's.
+	d.boot("shop")
+	d.on("shop", "useradd --system shop")
+	d.certifyPostgreSQL()
+
+	// The operator's machine has no sudo, and the hosts' names have no hyphens.
+	d.follow(servicesPage, "scp /etc/ssl/db-ca.pem", "shop-1.", "shop.",
+		"sudo install -m 0644 ", "ssh root@ops.example.com install -m 0644 $PWD/")
+	d.follow(servicesPage, "cat > pg_service.template")
+	d.follow(servicesPage, "install -d /etc/shop", "shop-1.", "shop.")
+	d.sh("test ! -e secret-id")
+
 	share("shop.service", step{page: servicesPage, block: "[Service]"}.find(t).text)
 	share("shop.py", read(t, "test/services/testdata/shop.py"))
-	d.sh(`cp "$VAULT_CACERT" shop-ca.pem`)
-	d.on("ops", `useradd --system shop
-install -d -o shop /etc/shop
-install -o shop -m 0400 /home/sre/{role-id,secret-id,pg_service.template} /etc/shop
-install -o shop /home/sre/shop-ca.pem /etc/shop/ca.pem
-install -D -m 0644 /share/shop.py /opt/shop/shop.py
+	d.on("shop", `install -D -m 0644 /share/shop.py /opt/shop/shop.py
 cp /share/shop.service /etc/systemd/system
 `+shopSettings+"systemctl start shop.socket")
 
 	// Each response names the database user. No request may fail until that has changed twice.
-	const ask = "curl -fsS 127.0.0.1:8080"
+	const ask = "curl -fsS shop.example.com:8080"
 	d.sh(`until (($(sort -u users | wc -l) == 3)); do %s >>users; echo >>users; sleep 0.2; done`, ask)
-	d.on("ops", `test "$(systemctl show --value -p NRestarts shop)" = 0
+	d.on("shop", `test "$(systemctl show --value -p NRestarts shop)" = 0
 test "$(stat -c '%U %a' /run/shop/pg_service.conf)" = 'shop 600'`)
 
 	// After a kill, the socket holds a request until the service is back.
-	d.on("ops", "systemctl kill --kill-whom=main --signal=KILL shop")
-	d.sh(`eventually eval 'test "$(systemctl show --value -p NRestarts shop)" = 1'
+	d.on("shop", "systemctl kill --kill-whom=main --signal=KILL shop")
+	d.sh(`eventually eval 'test "$(ssh root@shop.example.com systemctl show --value -p NRestarts shop)" = 1'
 jq -n --arg name "$(%s)" '{data: {username: $name}}' >service.json; grep v-approle service.json`, ask)
 
 	// A stop is no failure, and leaves no user behind.
-	d.on("ops", `systemctl stop shop.socket shop; test "$(systemctl show --value -p Result shop)" = success`)
+	d.on("shop", `systemctl stop shop.socket shop; test "$(systemctl show --value -p Result shop)" = success`)
 	d.sh("dropped service")
+}
+
+// certifyPostgreSQL gives the database a certificate from a private CA. The operator gets the CA's certificate, readable only to them.
+func (d *deployment) certifyPostgreSQL() {
+	ca := d.on("db", `cd /var/lib/postgresql
+request() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 2 "$@" 2>/dev/null; }
+request -subj /CN=private -keyout ca.key -out ca.pem
+request -subj /CN=db.example.com -addext subjectAltName=DNS:db.example.com -CA ca.pem -CAkey ca.key -keyout db.key -out db.pem
+chown postgres db.key
+printf "ssl_cert_file = '%s'\nssl_key_file = '%s'\n" "$PWD/db.pem" "$PWD/db.key" >>$(echo /etc/postgresql/*/main/postgresql.conf)
+systemctl reload postgresql
+cat ca.pem`)
+	d.sh("umask 077; echo '%s' >db-ca.pem", ca)
 }
