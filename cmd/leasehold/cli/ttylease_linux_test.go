@@ -56,6 +56,8 @@ func TestRevokingAPrefixAsks(t *testing.T) {
 	}{
 		{name: "yes", typed: "yes\n", stats: counts, code: 0, asks: true, revokes: true,
 			shown: "There are 12,345 leases below hooks: 12,000 active, 340 being revoked, 5 irrevocable"},
+		{name: "one lease", typed: "no\n", stats: `200 {"data":{"total":1,"active":1}}`, code: 1, asks: true,
+			shown: "There is 1 lease below hooks: 1 active"},
 		{name: "y", typed: "Y\n", stats: counts, code: 0, asks: true, revokes: true, shown: "queued"},
 		{name: "no", typed: "no\n", stats: counts, code: 1, asks: true, shown: "Nothing was revoked."},
 		{name: "nothing", typed: "\n", stats: counts, code: 1, asks: true, shown: "Nothing was revoked."},

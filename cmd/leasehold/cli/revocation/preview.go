@@ -205,6 +205,10 @@ func LeasesBelow(ctx context.Context, c *client.Client, prefix, where string) st
 	}
 
 	stats := &found.Data
-	return fmt.Sprintf("There are %s leases %s: %s active, %s being revoked, %s irrevocable", kit.Thousands(stats.Total),
+	total := "are " + kit.Thousands(stats.Total) + " leases"
+	if stats.Total == 1 {
+		total = "is 1 lease"
+	}
+	return fmt.Sprintf("There %s %s: %s active, %s being revoked, %s irrevocable", total,
 		where, kit.Thousands(stats.Active), kit.Thousands(stats.Revoking), kit.Thousands(stats.Irrevocable))
 }
