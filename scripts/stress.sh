@@ -7,6 +7,7 @@
 # test/, which start nodes.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+source scripts/versions.sh # for a race detector that does not crash by chance: see scripts/test.sh
 export CGO_ENABLED=1 GOFLAGS="-trimpath -vet=off"
 runs=10
 [[ "${1:-}" =~ ^[0-9]+$ ]] && { runs=$1; shift; }

@@ -18,6 +18,11 @@ export GORACE=atexit_sleep_ms=0 # or each test binary would wait for a second be
 # everywhere, and the detector would report races in sync.Map. One -gcflags replaces that of GOFLAGS, which is therefore repeated.
 detector=(-race -gcflags=all=-dwarf=false -gcflags=golang.org/x/crypto/blowfish=-race=false)
 
+# Go 1.26's detector crashes by chance in virtual time, where all timers share one of its contexts (golang/go#78156). So tests with the
+# detector are built with the Go of releases, or with the caller's RELEASE_GO. They need a compilation of their own anyway.
+detector_go=${RELEASE_GO:-}
+for_detector() (RELEASE_GO=$detector_go source scripts/versions.sh && CGO_ENABLED=1 "$@")
+
 root=$PWD
 nested=test/interop # the module of the tests with heavy dependencies
 
@@ -215,7 +220,7 @@ raced_files() {
   fi
 }
 
-with_detector() { CGO_ENABLED=1 run_files -timeout=30m -p=2 -parallel=3 "${detector[@]}" "$@"; }
+with_detector() { for_detector run_files -timeout=30m -p=2 -parallel=3 "${detector[@]}" "$@"; }
 
 # start_tests TAG FILES N: runs the tests in FILES with the race detector, and beside them those in which it could find nothing. Of these,
 # N packages run at a time. The caller must call finish_background.
@@ -301,7 +306,7 @@ computing_files() { tagged_files system | grep -E '^\./fsm/[^/]*$'; }
 
 # Unlike the other tests below test/, the simulation runs the servers in its own process.
 simulate_with_detector() {
-  CGO_ENABLED=1 LEASEHOLD_SIM_RUNS=8 go_test "${detector[@]}" -run='^TestWorld$' ./test/sim
+  LEASEHOLD_SIM_RUNS=8 for_detector go_test "${detector[@]}" -run='^TestWorld$' ./test/sim
 }
 
 # compute_in_idle_time lowers the priority of its shell, so it must run in the background.

@@ -1,4 +1,4 @@
-# Sourced in the root directory by the scripts that build what is shipped: images, packages and releases.
+# Sourced in the root directory by the scripts that build what is shipped (images, packages and releases), or tests with the race detector.
 
 version=$(sed -n 's/^const version = "\(.*\)"$/\1/p' cmd/leasehold/version.go)
 
@@ -6,6 +6,6 @@ version=$(sed -n 's/^const version = "\(.*\)"$/\1/p' cmd/leasehold/version.go)
 # The go command fetches it like a module. The caller's GOTOOLCHAIN does not count, since distributions and images set it to "local".
 export GOTOOLCHAIN=${RELEASE_GO:-go1.27.3}
 if ! go version >/dev/null; then
-  echo "What is shipped is built with $GOTOOLCHAIN, which is not available. Set RELEASE_GO=local to use the installed Go." >&2
+  echo "This is built with $GOTOOLCHAIN, which is not available. Set RELEASE_GO=local to use the installed Go." >&2
   exit 1
 fi

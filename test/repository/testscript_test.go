@@ -42,7 +42,8 @@ var tinyModule = map[string]string{
 	"test/b/b_test.go": tinyTest("//go:build integration", "TestIntegration", ""),
 	"test/d/d_test.go": tinyTest("", "TestSized", "_ = testing.Short()"),
 
-	"scripts/lint-scripts.sh": "#!/bin/sh\n", // the tiny module has no scripts to check
+	"scripts/lint-scripts.sh":  "#!/bin/sh\n", // the tiny module has no scripts to check
+	"cmd/leasehold/version.go": "package leasehold\n",
 
 	"test/interop/go.mod":           "module tiny/test/interop\n\ngo 1.26\n",
 	"test/interop/c/plain_test.go":  tinyTest("", "TestNested", ""),
@@ -66,14 +67,15 @@ func makeTest(t *testing.T, mode, ci string, other map[string]string) (ran []str
 		t.Fatal(err)
 	}
 
-	flags, err := os.ReadFile("scripts/goflags.sh")
-	if err != nil {
-		t.Fatal(err)
-	}
-
 	files := maps.Clone(tinyModule)
 	maps.Copy(files, other)
-	files["scripts/goflags.sh"] = string(flags)
+	for _, sourced := range []string{"scripts/goflags.sh", "scripts/versions.sh"} {
+		text, err := os.ReadFile(sourced)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files[sourced] = string(text)
+	}
 	files["scripts/test.sh"] = strings.Replace(string(script), "\nlogs=", emptiedSteps+"logs=", 1)
 	dir, records := t.TempDir(), t.TempDir()
 	for name, text := range files {
@@ -109,6 +111,41 @@ func TestMakeTestRunsTestsByTheirTags(t *testing.T) {
 	want := []string{"TestIntegration", "TestNestedIntegration", "TestPlain", "TestRace"}
 	if err != nil || !slices.Equal(ran, want) {
 		t.Errorf("got %v and the error %v, want %v:\n%s", ran, err, want, out)
+	}
+}
+
+// timersAtOnce crashes the race detector of Go 1.26 in most runs.
+const timersAtOnce = `//go:build race
+
+package tiny
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestTimers(t *testing.T) {
+	synctest.Test(t, func(*testing.T) {
+		var waiters sync.WaitGroup
+		for range 8 {
+			waiters.Go(func() {
+				for range 30_000 {
+					<-time.After(0)
+				}
+			})
+		}
+		waiters.Wait()
+	})
+}
+`
+
+func TestTheRaceDetectorSurvivesVirtualTimers(t *testing.T) {
+	_, out, err := makeTest(t, "integration", "true", map[string]string{"timers/timers_test.go": timersAtOnce})
+
+	if err != nil || !strings.Contains(out, "tiny/timers") {
+		t.Errorf("got the error %v, want a run of the package timers:\n%s", err, out)
 	}
 }
 
