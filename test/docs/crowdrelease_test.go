@@ -146,7 +146,7 @@ func TestARestoreInACrowdedCluster(t *testing.T) {
 func (r *restore) mountNeighbours() map[string]login {
 	const script = `export VAULT_NAMESPACE=$NAMESPACE
 leasehold secrets enable -path=$MOUNT database
-leasehold write $MOUNT/config/main plugin_name=$PLUGIN allowed_roles=app connection_url="$URL" username=neighbours password=first
+leasehold write $MOUNT/config/main plugin_name=$PLUGIN allowed_roles=app connection_url="$URL" tls=false username=neighbours password=first
 leasehold write $MOUNT/roles/app db_name=main default_ttl=1h creation_statements="$CREATION"`
 
 	if strings.HasPrefix(r.server.plugin, "postgresql") {
