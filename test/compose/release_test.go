@@ -3,7 +3,7 @@
 package compose
 
 import (
-	"runtime"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -16,10 +16,11 @@ func TestTheStackOfTheLastReleaseKeepsWorking(t *testing.T) {
 	t.Parallel()
 	c := emptyClone(t)
 	c.run("bash", "-o", "pipefail", "-c", `git -C "$0" archive "$1" | tar -x`, root, harness.LastRelease(t).Commit)
+	earlier := regexp.MustCompile(`const version = "(.*)"`).FindStringSubmatch(c.read("cmd/leasehold/version.go"))[1]
 	c.isolate()
 	c.write(".env", c.read(".env")+"GO_IMAGE="+repository+":missing\n")
 	c.removeStackAtEnd()
-	c.run("env", "GOTOOLCHAIN="+runtime.Version(), "make", "-s", "image", "VERSION=earlier") // other tests have compiled it with this Go
+	c.run("env", "RELEASE_GO=local", "make", "-s", "image") // other tests have compiled it with this Go
 	c.compose("up", "-d")
 
 	s := c.connect()
@@ -51,7 +52,7 @@ func TestTheStackOfTheLastReleaseKeepsWorking(t *testing.T) {
 	c.compose("down") // keeps the volumes
 	c.run("find", ".", "-mindepth", "1", "-maxdepth", "1", "!", "-name", ".compose", "!", "-name", ".env", "-exec", "rm", "-r", "{}", "+")
 	c.checkOutWorkingTree()
-	upAndCheck("earlier")
+	upAndCheck(earlier)
 
 	t.Log("the new image")
 	c.run("docker", "tag", c.image, c.image+"-earlier") // so that it is removed in the end
