@@ -1,7 +1,9 @@
 package dbtest
 
 import (
+	"bytes"
 	"database/sql/driver"
+	"fmt"
 	"io"
 	"net"
 	"net/url"
@@ -10,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/go-sql-driver/mysql"
@@ -36,8 +39,36 @@ func (postgres) program(name string) (string, error) {
 	return "", missing("PostgreSQL's " + name)
 }
 
-// prepare runs initdb, which reads the password of the root account from a file.
+// emptyPostgres is an archive of the data directory that initdb has made for the first server of this process. All servers begin with
+// the same account and database, and unpacking takes a tenth of initdb's time.
+var emptyPostgres struct {
+	sync.Mutex
+	archive []byte
+}
+
 func (p postgres) prepare(s *Server) error {
+	emptyPostgres.Lock()
+	defer emptyPostgres.Unlock()
+
+	if emptyPostgres.archive != nil {
+		unpack := exec.Command("tar", "-xf", "-")
+		unpack.Stdin = bytes.NewReader(emptyPostgres.archive)
+		return s.run(unpack)
+	}
+
+	if err := p.initdb(s); err != nil {
+		return err
+	}
+	archive, err := exec.Command("tar", "-C", s.dir, "-cf", "-", "data").Output()
+	if err != nil {
+		return fmt.Errorf("archive the data directory: %w", err)
+	}
+	emptyPostgres.archive = archive
+	return nil
+}
+
+// initdb runs that program, which reads the password of the root account from a file.
+func (p postgres) initdb(s *Server) error {
 	initdb, err := p.program("initdb")
 	if err != nil {
 		return err
