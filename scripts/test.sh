@@ -167,7 +167,7 @@ tagged_files() { comm -23 <(all_files "$1") <(all_files ""); }
 # from the repository's own.
 driving_processes() { sed -nE '\,^\./test/repository/,d; \,^\./(cmd|test)/,p'; }
 
-# repeated_files: lists the test files whose second run would add nothing to "make test". start_tests gives no race detector to tests
+# repeated_files: lists the test files whose second run would add nothing to "make test". raced_files gives no race detector to tests
 # that drive other processes, so of those only a package with larger sizes gains from it.
 repeated_files() {
   local file
@@ -222,16 +222,6 @@ raced_files() {
 
 with_detector() { for_detector run_files -timeout=30m -p=2 -parallel=3 "${detector[@]}" "$@"; }
 
-# start_tests TAG FILES N: runs the tests in FILES with the race detector, and beside them those in which it could find nothing. Of these,
-# N packages run at a time. The caller must call finish_background.
-start_tests() {
-  local tag=$1 files=$2 at_once=$3 raced
-  raced=$(raced_files "$tag" "$files")
-  beside "tests without the race detector" run_files -tags="$tag" -timeout=30m -p="$at_once" -parallel=3 \
-    <<<"$(without "$raced" <<<"$files")"
-  step "tests with the race detector" with_detector -tags="$tag" <<<"$raced"
-}
-
 # with_goroutines: passes on the files of the standard input in or below whose folder some code starts a goroutine.
 with_goroutines() {
   local file
@@ -240,11 +230,15 @@ with_goroutines() {
   done
 }
 
-# quick_files lists the tests of "make test" that get the race detector in CI. The packages that are left out by name would take most of
-# its time. The simulation runs their code with the detector, and full_sizes their tests.
-quick_files() {
-  all_files "" | sed -E '\,^\./(httpapi|cluster|expiration|fsm|client/withserver)/[^/]*$,d; \,^\./backend/,d' | with_goroutines
-}
+# largest_files lists the tests of "make test" that would take most of the race detector's time. The simulation runs their code with the
+# detector, and full_sizes their tests.
+largest_files() { all_files "" | sed -nE '\,^\./(httpapi|cluster|expiration|fsm|client/withserver)/[^/]*$,p; \,^\./backend/,p'; }
+
+# These tests run the go command, which would compile much again with the Go of the detector.
+building_files() { all_files "" | sed -nE '\,^\./(examples|test/repository)/[^/]*$,p'; }
+
+# quick_files lists the tests of "make test" that get the race detector in CI.
+quick_files() { all_files "" | without "$(largest_files)" "$(building_files)" | with_goroutines; }
 
 # integration_tests TAG: the detector together with real servers or full sizes takes several times as long, and is left to full_sizes.
 integration_tests() {
@@ -253,14 +247,21 @@ integration_tests() {
 
   # The stock clients in the nested module mostly wait, so they must not be left to run alone at the end.
   beside "tests with real programs" run_files "${flags[@]}" <<<"$(sed "\,^\./$nested/,d" <<<"$files")"
-  step "short tests with the race detector" with_detector -short <<<"$(raced_files "" "$(quick_files)")"
   step "stock clients" run_files "${flags[@]}" <<<"$(sed -n "\,^\./$nested/,p" <<<"$files")"
+  step "short tests with the race detector" with_detector -short <<<"$(raced_files "" "$(quick_files)")"
   finish_background
 }
 
-# full_sizes runs the tests that "make test" and "make test-integration" have run with fewer seeds or without the race detector.
+# full_sizes runs the tests that CI has run with fewer seeds or without the race detector. Those in which the detector could find nothing
+# run beside the others.
 full_sizes() {
-  start_tests integration "$(all_files integration | without "$(repeated_files)" "$(tagged_files integration | driving_processes)")" 2
+  local files raced
+  files=$(all_files integration | without "$(repeated_files)" "$(tagged_files integration | driving_processes)")
+  raced=$(raced_files integration "$files")
+
+  beside "tests without the race detector" run_files -tags=integration -timeout=30m -p=2 -parallel=3 <<<"$(without "$raced" <<<"$files")"
+  step "tests with the race detector" with_detector -tags=integration <<<"$raced"
+  step "system tests with the race detector" with_detector -tags=system <<<"$(raced_files system "$(tagged_files system)")"
   finish_background
 }
 
@@ -309,34 +310,38 @@ simulate_with_detector() {
   LEASEHOLD_SIM_RUNS=8 for_detector go_test "${detector[@]}" -run='^TestWorld$' ./test/sim
 }
 
-# compute_in_idle_time lowers the priority of its shell, so it must run in the background.
-compute_in_idle_time() {
-  renice -n 19 -p "$BASHPID" >/dev/null
-  step "the model of the state machine" run_files -tags=system -timeout=30m -parallel=3 <<<"$(computing_files)"
+# in_idle_time COMMAND...: runs a command with the lowest priority.
+in_idle_time() (renice -n 19 -p "$BASHPID" >/dev/null && "$@")
+
+with_models() { computing_files | run_files -tags=system -timeout=30m -parallel=3; }
+
+beside_containers() {
   step "the simulation with the race detector" simulate_with_detector
   step "files for other systems" lint_other_systems
 }
 
 # The lists above divide the files. Tests that mostly wait run beside those that keep the processors busy:
 #
-#   1. all that are in no list, and credential_files
-#   2. system_command_files, beside nested_files
-#   3. container_files and then renewing_files, beside computing_files
+#   1. credential_files, beside all that are in no list
+#   2. system_command_files and then computing_files, beside nested_files
+#   3. container_files and then renewing_files, beside the simulation
 #   4. demo_files, alone
 system_tests() {
   local listed=(
     "$(credential_files)" "$(system_command_files)" "$(nested_files)" "$(container_files)" "$(renewing_files)" "$(computing_files)"
     "$(demo_files)"
   )
-  start_tests system "$(tagged_files system | without "${listed[@]}")" 3
+  beside "the manual, faults and engines" run_files -tags=system -timeout=30m -p=3 -parallel=3 \
+    <<<"$(tagged_files system | without "${listed[@]}")"
   step "credentials under faults" with_credentials
   finish_background
 
   beside "the web UI, and the module's other tests" in_nested_module
   step "the command line" system_commands
+  step "the model of the state machine" in_idle_time with_models
   finish_background
 
-  beside "all that runs beside the containers" compute_in_idle_time
+  beside "all that runs beside the containers" in_idle_time beside_containers
   step "tests with containers" with_containers
   step "services" with_renewals
   finish_background

@@ -99,10 +99,11 @@ func makeTest(t *testing.T, mode, ci string, other map[string]string) (ran []str
 	return ran, string(out), err
 }
 
-// racedOnlyForReleases are tests in a large package, and in one without goroutines.
+// racedOnlyForReleases are tests in a large package, in one that runs the go command, and in one without goroutines.
 var racedOnlyForReleases = map[string]string{
 	"fsm/fsm_test.go":              tinyTest("//go:build race", "TestTheLargePackages", "go func() {}()"),
-	"test/repository/race_test.go": tinyTest("//go:build race", "TestWithoutGoroutines", ""),
+	"test/repository/race_test.go": tinyTest("//go:build race", "TestThatBuilds", "go func() {}()"),
+	"calm/race_test.go":            tinyTest("//go:build race", "TestWithoutGoroutines", ""),
 }
 
 // Of the tests of "make test", only those in which the race detector can find something run again.
@@ -156,10 +157,11 @@ func TestAReleaseGetsFullSizesAndRealServersWithTheRaceDetector(t *testing.T) {
 	files := maps.Clone(racedOnlyForReleases)
 	files["a/plain_test.go"] = tinyTest("", "TestPlain", `if testing.Short() { os.Remove(os.Getenv("RAN") + "/TestPlain") }`)
 	files["a/server_test.go"] = tinyTest("//go:build integration && race", "TestWithAServer", "")
+	files["a/system_test.go"] = tinyTest("//go:build system && race", "TestSystem", "")
 
 	ran, out, _ := makeTest(t, "release", "true", files)
 
-	want := append(slices.Clone(fullSized), "TestTheLargePackages", "TestWithAServer", "TestWithoutGoroutines")
+	want := append(slices.Clone(fullSized), "TestSystem", "TestThatBuilds", "TestTheLargePackages", "TestWithAServer", "TestWithoutGoroutines")
 	if !slices.Equal(ran, want) {
 		t.Errorf("got %v, want %v:\n%s", ran, want, out)
 	}
@@ -226,7 +228,7 @@ func TestTheLongerCommandsRunAndReportEachOfTheirTests(t *testing.T) {
 			"TestBalancers", "TestCommand", "TestCompose", "TestCredentials", "TestDemo", "TestModel", "TestServices", "TestSimulation",
 			"TestSystem", "TestUI",
 		}},
-		{"release", "", []string{"TestCommand", "TestCompose", "TestOlder"}},
+		{"release", "", []string{"TestCommand", "TestCompose", "TestModel", "TestOlder", "TestSystem"}},
 	} {
 		ran, out, err := makeTest(t, test.mode, "true", systemFiles())
 		ran = slices.DeleteFunc(ran, func(name string) bool { return slices.Contains(fullSized, name) && test.mode == "release" })
