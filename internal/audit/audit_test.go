@@ -37,7 +37,6 @@ func newRig(t *testing.T, options ...string) *rig {
 	r.cfg = audit.Config{Node: "n1", Dialer: dialtest.New(t), Dir: filepath.Join(dir, "heads"), Now: func() time.Time { return noon },
 		Log: slog.New(slog.NewTextHandler(&r.serverLog, nil)), Timeout: 20 * time.Second}
 	r.open(options...)
-	t.Cleanup(func() { r.Log.Close() })
 	return r
 }
 
@@ -49,9 +48,17 @@ func (r *rig) device(options ...string) audit.Device {
 	return d
 }
 
+// newLog gives the node a new log. An earlier log stays as a kill would leave it, but only until the end of the test: its writer would
+// otherwise save a head while the directory is being removed.
+func (r *rig) newLog() {
+	log := audit.New(r.cfg)
+	r.t.Cleanup(func() { log.Close() })
+	r.Log = log
+}
+
 // open starts the node.
 func (r *rig) open(options ...string) {
-	r.Log = audit.New(r.cfg)
+	r.newLog()
 	r.Configure(1, []audit.Device{r.device(options...)})
 }
 

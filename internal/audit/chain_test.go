@@ -332,7 +332,6 @@ func TestLastLine(t *testing.T) {
 func TestTheChainOfAStreamGoesOnAfterAKill(t *testing.T) {
 	r, stream := newRig(t), new(valve)
 	for range 4 {
-		defer r.Log.Close()
 		r.open()
 		r.SetSink(r.device().Path, stream)
 		r.call("a")

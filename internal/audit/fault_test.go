@@ -74,7 +74,7 @@ func valves(t *testing.T, timeout time.Duration, paths ...string) (*rig, []*valv
 	r.Close()
 	r.cfg.Timeout, r.cfg.Now = timeout, time.Now
 	r.cfg.Dir = "" // a writer that hangs might save its head after the end of the test
-	r.Log = audit.New(r.cfg)
+	r.newLog()
 	var list []audit.Device
 	for _, p := range paths {
 		list = append(list, audit.Device{ID: p, Path: p, Type: "file", Key: []byte(p), Options: map[string]string{"file_path": "discard"}})

@@ -51,7 +51,7 @@ func testStream(t *testing.T, dialer dial.Dialer, network, addr string, listen f
 	r := newRig(t)
 	r.Close()
 	r.cfg.Now, r.cfg.Dialer = time.Now, dialer
-	r.Log = audit.New(r.cfg)
+	r.newLog()
 	r.Configure(1, socketDevice(network, addr))
 
 	r.call("a")
