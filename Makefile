@@ -16,7 +16,7 @@ test: ## the short tests of every package, and a failover of three real nodes; i
 	@scripts/need-linux.sh "make test"
 	@scripts/test.sh short
 
-test-integration: ## linters, race detector, stock clients and real targets; installs Debian packages
+test-integration: ## linters, stock clients and real targets; installs Debian packages
 	scripts/test.sh integration
 
 test-system: ## containers, browser, documents, upgrades, disk and network faults; needs root and Docker

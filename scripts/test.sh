@@ -145,7 +145,7 @@ name_the_other_commands() {
   cat <<'END'
 
 These were the short tests. Two more commands install Debian packages, and add:
-  make test-integration   linters, the race detector, stock clients, real databases
+  make test-integration   linters, stock clients, real databases
   make test-system        containers, a browser, the manual, upgrades, disk and network faults; needs root and Docker
 END
 }
@@ -212,43 +212,17 @@ run_files_here() {
 
 # raced_files TAG FILES: lists those of FILES in which the race detector can find something. It cannot in tests that drive other
 # processes, or in files marked !race. The tests below cmd/ get the detector in commands_with_detector.
-raced_files() {
-  if command -v "$(go env CC)" >/dev/null; then
-    comm -12 <(echo "$2") <(test_files "$1,race") | without "$(driving_processes <<<"$2")"
-  else
-    not_run "the race detector, which needs a C compiler" >&2
-  fi
-}
+raced_files() { comm -12 <(echo "$2") <(test_files "$1,race") | without "$(driving_processes <<<"$2")"; }
 
 with_detector() { for_detector run_files -timeout=30m -p=2 -parallel=3 "${detector[@]}" "$@"; }
 
-# with_goroutines: passes on the files of the standard input in or below whose folder some code starts a goroutine.
-with_goroutines() {
-  local file
-  while read -r file; do
-    if grep -rqE --include='*.go' '^\s*go [a-z(]|\.Go\(|AfterFunc\(' "${file%/*}"; then echo "$file"; fi
-  done
-}
-
-# largest_files lists the tests of "make test" that would take most of the race detector's time. The simulation runs their code with the
-# detector, and full_sizes their tests.
-largest_files() { all_files "" | sed -nE '\,^\./(httpapi|cluster|expiration|fsm|client/withserver)/[^/]*$,p; \,^\./backend/,p'; }
-
-# These tests run the go command, which would compile much again with the Go of the detector.
-building_files() { all_files "" | sed -nE '\,^\./(examples|test/repository)/[^/]*$,p'; }
-
-# quick_files lists the tests of "make test" that get the race detector in CI.
-quick_files() { all_files "" | without "$(largest_files)" "$(building_files)" | with_goroutines; }
-
-# integration_tests TAG: the detector together with real servers or full sizes takes several times as long, and is left to full_sizes.
 integration_tests() {
-  local files flags=(-tags="$1" -timeout=30m -p=2 -parallel=3)
-  files=$(tagged_files "$1")
+  local files flags=(-tags=integration -timeout=30m -p=2 -parallel=3)
+  files=$(tagged_files integration)
 
-  # The stock clients in the nested module mostly wait, so they must not be left to run alone at the end.
+  # The stock clients in the nested module mostly wait, so they run beside the others.
   beside "tests with real programs" run_files "${flags[@]}" <<<"$(sed "\,^\./$nested/,d" <<<"$files")"
   step "stock clients" run_files "${flags[@]}" <<<"$(sed -n "\,^\./$nested/,p" <<<"$files")"
-  step "short tests with the race detector" with_detector -short <<<"$(raced_files "" "$(quick_files)")"
   finish_background
 }
 
@@ -302,34 +276,32 @@ nested_files() { tagged_files system | grep "^\./$nested/" | without "$(containe
 
 in_nested_module() { nested_files | run_files -tags=system -timeout=30m -p=2 -parallel=3; }
 
-# These tests only compute: they start no process, and their time is virtual.
-computing_files() { tagged_files system | grep -E '^\./fsm/[^/]*$'; }
-
-# Unlike the other tests below test/, the simulation runs the servers in its own process.
+# CI has time for the race detector only on the simulation and the client: full_sizes gives it to all packages. Unlike the other tests
+# below test/, the simulation runs the servers in its own process.
 simulate_with_detector() {
-  LEASEHOLD_SIM_RUNS=8 for_detector go_test "${detector[@]}" -run='^TestWorld$' ./test/sim
+  LEASEHOLD_SIM_RUNS=8 for_detector go_test "${detector[@]}" -run='^TestWorld$' "$@" ./test/sim
 }
+
+client_with_detector() { for_detector go_test "${detector[@]}" -short ./client; }
 
 # in_idle_time COMMAND...: runs a command with the lowest priority.
 in_idle_time() (renice -n 19 -p "$BASHPID" >/dev/null && "$@")
 
-with_models() { computing_files | run_files -tags=system -timeout=30m -parallel=3; }
-
 beside_containers() {
   step "the simulation with the race detector" simulate_with_detector
+  step "the client with the race detector" client_with_detector
   step "files for other systems" lint_other_systems
 }
 
 # The lists above divide the files. Tests that mostly wait run beside those that keep the processors busy:
 #
 #   1. credential_files, beside all that are in no list
-#   2. system_command_files and then computing_files, beside nested_files
+#   2. system_command_files and then the compilation for the race detector, beside nested_files
 #   3. container_files and then renewing_files, beside the simulation
 #   4. demo_files, alone
 system_tests() {
   local listed=(
-    "$(credential_files)" "$(system_command_files)" "$(nested_files)" "$(container_files)" "$(renewing_files)" "$(computing_files)"
-    "$(demo_files)"
+    "$(credential_files)" "$(system_command_files)" "$(nested_files)" "$(container_files)" "$(renewing_files)" "$(demo_files)"
   )
   beside "the manual, faults and engines" run_files -tags=system -timeout=30m -p=3 -parallel=3 \
     <<<"$(tagged_files system | without "${listed[@]}")"
@@ -338,7 +310,7 @@ system_tests() {
 
   beside "the web UI, and the module's other tests" in_nested_module
   step "the command line" system_commands
-  step "the model of the state machine" in_idle_time with_models
+  step "compilation for the race detector" in_idle_time simulate_with_detector -c -o /dev/null
   finish_background
 
   beside "all that runs beside the containers" in_idle_time beside_containers
@@ -386,7 +358,7 @@ prepare_system() {
 }
 
 main() {
-  local tag=integration
+  local installed=true
   case "$1" in
     short | check)
       [[ $1 == short ]] || lint
@@ -397,13 +369,14 @@ main() {
       if ! scripts/deps.sh integration; then
         not_run "the tests with the tag integration in $(packages_of integration)"
         not_run "they need the Debian packages $(scripts/deps.sh -missing integration)"
-        tag=""
+        installed=false
       fi
       lint
       step "the load generator's clients of etcd" lint_peers ./etcd
-      [[ -z "$tag" ]] || step "ESLint, ShellCheck and Pyflakes" scripts/lint-scripts.sh
+      $installed || return 0
+      step "ESLint, ShellCheck and Pyflakes" scripts/lint-scripts.sh
       step "build" make -s build
-      integration_tests "$tag"
+      integration_tests
       ;;
     system)
       prepare_system system

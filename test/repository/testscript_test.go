@@ -36,7 +36,7 @@ var tinyModule = map[string]string{
 	"Makefile":         "build:\n",
 	"scripts/deps.sh":  "#!/bin/sh\n",
 	"a/plain_test.go":  tinyTest("", "TestPlain", ""),
-	"a/race_test.go":   tinyTest("//go:build race", "TestRace", "go func() {}()"),
+	"a/race_test.go":   tinyTest("//go:build race", "TestRace", ""),
 	"a/norace_test.go": tinyTest("//go:build !race", "TestNoRace", ""),
 	"a/system_test.go": tinyTest("//go:build system", "TestSystem", ""),
 	"test/b/b_test.go": tinyTest("//go:build integration", "TestIntegration", ""),
@@ -99,17 +99,9 @@ func makeTest(t *testing.T, mode, ci string, other map[string]string) (ran []str
 	return ran, string(out), err
 }
 
-// racedOnlyForReleases are tests in a large package, in one that runs the go command, and in one without goroutines.
-var racedOnlyForReleases = map[string]string{
-	"fsm/fsm_test.go":              tinyTest("//go:build race", "TestTheLargePackages", "go func() {}()"),
-	"test/repository/race_test.go": tinyTest("//go:build race", "TestThatBuilds", "go func() {}()"),
-	"calm/race_test.go":            tinyTest("//go:build race", "TestWithoutGoroutines", ""),
-}
-
-// Of the tests of "make test", only those in which the race detector can find something run again.
 func TestMakeTestRunsTestsByTheirTags(t *testing.T) {
-	ran, out, err := makeTest(t, "integration", "true", racedOnlyForReleases)
-	want := []string{"TestIntegration", "TestNestedIntegration", "TestPlain", "TestRace"}
+	ran, out, err := makeTest(t, "integration", "true", nil)
+	want := []string{"TestIntegration", "TestNestedIntegration"}
 	if err != nil || !slices.Equal(ran, want) {
 		t.Errorf("got %v and the error %v, want %v:\n%s", ran, err, want, out)
 	}
@@ -143,10 +135,10 @@ func TestTimers(t *testing.T) {
 `
 
 func TestTheRaceDetectorSurvivesVirtualTimers(t *testing.T) {
-	_, out, err := makeTest(t, "integration", "true", map[string]string{"timers/timers_test.go": timersAtOnce})
+	_, out, _ := makeTest(t, "release", "true", map[string]string{"timers/timers_test.go": timersAtOnce})
 
-	if err != nil || !strings.Contains(out, "tiny/timers") {
-		t.Errorf("got the error %v, want a run of the package timers:\n%s", err, out)
+	if !strings.Contains(out, "ok  \ttiny/timers") {
+		t.Errorf("the package timers has not passed:\n%s", out)
 	}
 }
 
@@ -154,14 +146,14 @@ func TestTheRaceDetectorSurvivesVirtualTimers(t *testing.T) {
 var fullSized = []string{"TestNoRace", "TestPlain", "TestRace", "TestSized"}
 
 func TestAReleaseGetsFullSizesAndRealServersWithTheRaceDetector(t *testing.T) {
-	files := maps.Clone(racedOnlyForReleases)
+	files := map[string]string{}
 	files["a/plain_test.go"] = tinyTest("", "TestPlain", `if testing.Short() { os.Remove(os.Getenv("RAN") + "/TestPlain") }`)
 	files["a/server_test.go"] = tinyTest("//go:build integration && race", "TestWithAServer", "")
 	files["a/system_test.go"] = tinyTest("//go:build system && race", "TestSystem", "")
 
 	ran, out, _ := makeTest(t, "release", "true", files)
 
-	want := append(slices.Clone(fullSized), "TestSystem", "TestThatBuilds", "TestTheLargePackages", "TestWithAServer", "TestWithoutGoroutines")
+	want := append(slices.Clone(fullSized), "TestSystem", "TestWithAServer")
 	if !slices.Equal(ran, want) {
 		t.Errorf("got %v, want %v:\n%s", ran, want, out)
 	}
@@ -203,7 +195,6 @@ func systemFiles() map[string]string {
 	for file, name := range map[string]string{
 		"a/system_test.go":                "TestSystem",
 		"cmd/e/e_test.go":                 "TestCommand",
-		"fsm/model_test.go":               "TestModel",
 		"test/compose/compose_test.go":    "TestCompose",
 		"test/credentials/orphan_test.go": "TestCredentials",
 		"test/docs/demo_test.go":          "TestDemo",
@@ -218,6 +209,21 @@ func systemFiles() map[string]string {
 	return files
 }
 
+func TestCIGivesTheRaceDetectorToTheSimulationAndTheClient(t *testing.T) {
+	files := systemFiles()
+	files["test/sim/race_test.go"] = tinyTest("//go:build race", "TestWorld", `t.Error("a race")`)
+	files["client/race_test.go"] = tinyTest("//go:build race", "TestClient", `t.Error("a race")`)
+
+	_, out, _ := makeTest(t, "system", "true", files)
+
+	_, summary, _ := strings.Cut(out, "== done")
+	for _, name := range []string{"TestWorld", "TestClient"} {
+		if !strings.Contains(summary, "--- FAIL: "+name+" ") {
+			t.Errorf("the end does not name %s:\n%s", name, out)
+		}
+	}
+}
+
 // The steps divide the files among themselves, and some run in the background. None may lose a test or its failure.
 func TestTheLongerCommandsRunAndReportEachOfTheirTests(t *testing.T) {
 	for _, test := range []struct {
@@ -225,10 +231,10 @@ func TestTheLongerCommandsRunAndReportEachOfTheirTests(t *testing.T) {
 		want            []string
 	}{
 		{"system", "local", []string{
-			"TestBalancers", "TestCommand", "TestCompose", "TestCredentials", "TestDemo", "TestModel", "TestServices", "TestSimulation",
+			"TestBalancers", "TestCommand", "TestCompose", "TestCredentials", "TestDemo", "TestServices", "TestSimulation",
 			"TestSystem", "TestUI",
 		}},
-		{"release", "", []string{"TestCommand", "TestCompose", "TestModel", "TestOlder", "TestSystem"}},
+		{"release", "", []string{"TestCommand", "TestCompose", "TestOlder", "TestSystem"}},
 	} {
 		ran, out, err := makeTest(t, test.mode, "true", systemFiles())
 		ran = slices.DeleteFunc(ran, func(name string) bool { return slices.Contains(fullSized, name) && test.mode == "release" })
@@ -255,8 +261,8 @@ func TestMakeTestSaysWhatItCouldNotRun(t *testing.T) {
 	cannotInstall := map[string]string{"scripts/deps.sh": "#!/bin/sh\n[ $1 = -missing ] && echo redis-server\n"}
 	for ci, fails := range map[string]bool{"": false, "true": true} {
 		ran, out, err := makeTest(t, "integration", ci, cannotInstall)
-		if want := []string{"TestPlain", "TestRace"}; !slices.Equal(ran, want) {
-			t.Errorf("CI=%s: ran %v, want %v:\n%s", ci, ran, want, out)
+		if len(ran) > 0 {
+			t.Errorf("CI=%s: ran %v, want no test:\n%s", ci, ran, out)
 		}
 		if (err != nil) != fails {
 			t.Errorf("CI=%s: got the error %v, want a failure: %t\n%s", ci, err, fails, out)
